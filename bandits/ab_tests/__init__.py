@@ -1,1 +1,1 @@
-"""A/B tests: who won and how sure is that (`judge`), and is a bandit better (`methods`, on days of `traffic`)?"""
+"""A/B tests: who won and how sure is that (`judge`), and is a bandit better (`planning`, on days of `traffic`)?"""

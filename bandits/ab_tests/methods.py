@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
@@ -83,10 +83,6 @@ class Outcome:
     days: float
     found: float
     share: float
-
-    def as_row(self) -> dict[str, Any]:
-        """The same as a dictionary."""
-        return asdict(self)
 
 
 def compare_methods(plan: Plan, replications: int = 10_000, seed: int = 0) -> list[Outcome]:

@@ -7,19 +7,11 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from ..statistics.groups import split_p
-from ..text.wording import listed
+from ..text.numbers import for_json
+from ..text.tables import Parts, TextTable
+from ..text.wording import count, listed
 
-__all__ = [
-    "Variant",
-    "Verdict",
-    "chance_text",
-    "in_words",
-    "lead_text",
-    "mean_text",
-    "p_text",
-    "range_text",
-    "risk_text",
-]
+__all__ = ["Variant", "Verdict"]
 
 LEAST_P = 0.001  # of a split as it was planned
 MOST_NAMED = 4
@@ -94,23 +86,41 @@ class Verdict:
         return self.split_p >= LEAST_P
 
     def __str__(self) -> str:
-        return "\n".join(in_words(self))
+        return "\n".join(_in_words(self))
 
     def as_dict(self) -> dict[str, Any]:
         """All fields as plain values; None for what is not known."""
-        found = asdict(self) | {"split_as_planned": self.split_as_planned}
-        return {name: _plain(value) for name, value in found.items()}
+        fields: dict[str, Any] = for_json(asdict(self))
+        return fields | {"split_as_planned": self.split_as_planned}
+
+    def parts(self) -> Parts:
+        """The verdict in words, the numbers behind it, and how the table was read."""
+        return [*_in_words(self), _table(self), *(f"{line[0].upper()}{line[1:]}." for line in self.remarks)]
 
 
-def _plain(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {name: _plain(one) for name, one in value.items()}
-    if isinstance(value, tuple | list):
-        return [_plain(one) for one in value]
-    return None if isinstance(value, float) and math.isnan(value) else value
+def _table(verdict: Verdict) -> TextTable:
+    mean = "converted" if verdict.unit is None else f"{verdict.unit}\nper visitor"
+    level = f"{100 * (1 - verdict.alpha):g} % interval"
+    ahead = f"{verdict.leader} ahead by{', in points' if verdict.unit is None else ''}\n({level})"
+    heads = ["variant", "visitors", mean, level, ahead, "p", "chance to\nbe the best", "risk per\n1,000 visitors"]
+    rows = [
+        [
+            one.name,
+            f"{one.visitors:,}",
+            _mean_text(verdict, one),
+            _range_text(verdict, one),
+            "" if one.p is None else _lead_text(verdict, one),
+            "" if one.p is None else _p_text(one.p).removeprefix("p = ").removeprefix("p "),
+            _chance_text(one.chance),
+            _risk_text(one),
+        ]
+        for one in verdict.variants
+    ]
+    visitors = count(sum(one.visitors for one in verdict.variants), "visitor")
+    return TextTable(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", heads, rows)
 
 
-def in_words(verdict: Verdict) -> list[str]:
+def _in_words(verdict: Verdict) -> list[str]:
     """Who won and how sure that is, what it brings or risks, and how long it takes to decide: a line each."""
     lines = [] if verdict.split_as_planned else [_split_line(verdict)]
     lines += [f"{verdict.doubt}."] if verdict.doubt else []
@@ -128,17 +138,17 @@ def in_words(verdict: Verdict) -> list[str]:
     beaten = [one for one in others if one not in rivals]
     weakest = max((one.p or 0.0 for one in beaten), default=1.0)
     if not rivals:
-        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({p_text(weakest)}).")
+        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({_p_text(weakest)}).")
         return [*lines, _gain_line(verdict, best, others[0])]
     least = min(one.p or 0.0 for one in rivals)
     more = " or more" * (len(rivals) > 1 and least < 0.99)
     tied = [best, *rivals]
-    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({p_text(least)}{more}).")
+    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({_p_text(least)}{more}).")
     if beaten:
-        lines.append(f"{best.name} is better than {_names(beaten)} ({p_text(weakest)}).")
+        lines.append(f"{best.name} is better than {_names(beaten)} ({_p_text(weakest)}).")
     lines.append(
-        f"{best.name} is the best with a probability of {chance_text(best.chance)}. Showing it to everybody risks "
-        f"{risk_text(best)} {verdict.unit or 'conversions'} per 1,000 visitors."
+        f"{best.name} is the best with a probability of {_chance_text(best.chance)}. Showing it to everybody risks "
+        f"{_risk_text(best)} {verdict.unit or 'conversions'} per 1,000 visitors."
     )
     return [*lines, *_patience(verdict, rivals[0])]
 
@@ -153,7 +163,7 @@ def _names(variants: list[Variant]) -> str:
 
 def _means(verdict: Verdict, variants: list[Variant]) -> str:
     """What visitors did with each."""
-    means = [f"{mean_text(verdict, one)} with {one.name}" for one in variants[:MOST_NAMED]]
+    means = [f"{_mean_text(verdict, one)} with {one.name}" for one in variants[:MOST_NAMED]]
     if verdict.unit is None:
         means[0] = means[0].replace(" with", " of the visitors converted with", 1)
     else:
@@ -169,7 +179,7 @@ def _gain_line(verdict: Verdict, best: Variant, second: Variant) -> str:
     return (
         f"Showing {best.name} to everybody brings {low} to {high} more {verdict.unit or 'conversions'} per 1,000 "
         f"visitors than {second.name} ({100 * (1 - verdict.alpha):g} % interval). It is the best with a probability of "
-        f"{chance_text(best.chance)}."
+        f"{_chance_text(best.chance)}."
     )
 
 
@@ -202,7 +212,7 @@ def _split_line(verdict: Verdict) -> str:
             f"if not, {check}."
         )
     planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
-    return f"Visitors were not split {planned}: {seen} ({p_text(verdict.split_p)}). First {check}."
+    return f"Visitors were not split {planned}: {seen} ({_p_text(verdict.split_p)}). First {check}."
 
 
 def _usual_share(share: float) -> int:
@@ -217,12 +227,12 @@ def _about(n: float) -> str:
     return f"{math.ceil(n / unit) * unit:,}"
 
 
-def mean_text(verdict: Verdict, one: Variant) -> str:
+def _mean_text(verdict: Verdict, one: Variant) -> str:
     """The mean of a variant: a percentage, or an amount."""
     return _scaled(verdict, one.mean, _width(verdict)) + " %" * (verdict.unit is None)
 
 
-def range_text(verdict: Verdict, one: Variant) -> str:
+def _range_text(verdict: Verdict, one: Variant) -> str:
     """The interval for the mean."""
     if math.isnan(one.low):
         return "?"
@@ -230,7 +240,7 @@ def range_text(verdict: Verdict, one: Variant) -> str:
     return f"{low} to {high}" + " %" * (verdict.unit is None)
 
 
-def lead_text(verdict: Verdict, one: Variant) -> str:
+def _lead_text(verdict: Verdict, one: Variant) -> str:
     """How far the leader is ahead of a variant, with the interval."""
     lead, low, high = (
         _scaled(verdict, value, one.lead_high - one.lead_low) for value in (one.lead, one.lead_low, one.lead_high)
@@ -256,7 +266,7 @@ def _rounded(value: float, width: float) -> str:
     return f"{value:z,.{max(0, 1 - math.floor(math.log10(width / 2)))}f}"
 
 
-def risk_text(one: Variant) -> str:
+def _risk_text(one: Variant) -> str:
     """What a variant loses on average for each 1,000 visitors."""
     if math.isnan(one.risk):
         return "?"
@@ -264,13 +274,13 @@ def risk_text(one: Variant) -> str:
     return "under 0.1" if risk < 0.1 else f"{risk:,.{int(risk < 10)}f}"
 
 
-def chance_text(chance: float) -> str:
+def _chance_text(chance: float) -> str:
     """A probability in percent."""
     if chance > 0.999 or chance < 0.001:
         return "over 99.9 %" if chance > 0.5 else "under 0.1 %"
     return f"{100 * chance:.{0 if 0.01 <= chance <= 0.99 else 1}f} %"
 
 
-def p_text(p: float) -> str:
+def _p_text(p: float) -> str:
     """A p-value without powers of ten."""
     return "p < 0.0001" if p < 0.0001 else f"p = {p:.2g}"

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from importlib import import_module, metadata
 from typing import Any
 
-from .tables import print_table
+from ..text.tables import print_table
 
 __all__ = ["check", "examine", "package", "print_checks"]
 
@@ -86,4 +86,4 @@ def print_checks(checks: Sequence[dict[str, Any]]) -> None:
     body = [
         ["ok" if c["ok"] else "missing" if c["required"] else "-", c["name"], c["found"], c["remedy"]] for c in checks
     ]
-    print_table("", ["", "what", "found", "what to do"], body)
+    print_table("", ["", "what", "found", "what to do"], body, right=())

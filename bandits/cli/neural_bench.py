@@ -26,8 +26,8 @@ from ..neural.trial_job import TrialJob
 from ..scheduler.settings import Settings
 from ..text.installing import install_command
 from ..text.numbers import number
+from ..text.tables import print_table
 from ..text.terminal import say
-from .tables import print_table
 
 __all__ = ["BUSY_TARGET", "RATIO_TARGET", "SIZES", "busy_share", "measure_neural", "print_neural_bench"]
 
@@ -151,7 +151,7 @@ def print_neural_bench(found: dict[str, Any]) -> None:
     least = f"at least {found['ratio_target']:g}"
     body = [[found["what"], str(found["batch"]), *speeds, f"{found['ratio']:.2f}", least]]
     title = f"{found['device']}, torch {found['torch']}: {found['clock']}, median of {found['repeats']}"
-    print_table(f"{title}; weights: {found['weights']}", columns, body, right=range(1, 6))
+    print_table(f"{title}; weights: {found['weights']}", columns, body)
     say(f"Both give the same results, up to a relative difference of {found['largest_difference']:.1g}.")
     if found["gpu_busy"] is None:
         say(found["gpu_note"])

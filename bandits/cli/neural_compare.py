@@ -14,57 +14,57 @@ from ..text.wording import count
 if TYPE_CHECKING:
     from ..results.trial_log import NeuralLog
 
-__all__ = ["print_answer", "print_separated"]
+__all__ = ["print_claim", "print_separated"]
 
 
-def print_answer(opened: NeuralLog, found: Sequence[Comparison]) -> None:
+def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
     """The claim of the experiment, and one sentence on what this run says of it."""
     if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
         say(f"Claim: {claim}")
-    if said := in_one_sentence(answers(opened, found)):
-        say(f"This run: {said}.")
+    if sentence := in_one_sentence(answers(opened, comparisons)):
+        say(f"This run: {sentence}.")
 
 
-def print_separated(found: Sequence[Comparison]) -> None:
+def print_separated(comparisons: Sequence[Comparison]) -> None:
     """Of each task the pairs that its most telling metric separates; the rest is counted.
 
     Args:
-        found: Comparisons, those of the most telling metric first.
+        comparisons: Comparisons, those of the most telling metric first.
     """
     groups: dict[str, dict[str, list[Comparison]]] = {}
-    for one in found:
-        groups.setdefault(one.task, {}).setdefault(one.column, []).append(one)
+    for pair in comparisons:
+        groups.setdefault(pair.task, {}).setdefault(pair.column, []).append(pair)
     others: dict[str, list[Comparison]] = {}
     for task, by_metric in groups.items():
         (metric, pairs), *more = by_metric.items()
         say(f"{task + ', ' if task else ''}{metric}: {_separated(pairs)}")
         for line in _winners(pairs):
             say(f"  {line}")
-        for name, its in more:
-            if any(one.gain for one in its):  # else it says the same of every arm
-                others.setdefault(name, []).extend(its)
+        for name, its_pairs in more:
+            if any(pair.gain for pair in its_pairs):  # else it says the same of every arm
+                others.setdefault(name, []).extend(its_pairs)
     if others:
         say("Other metrics (--column NAME shows their pairs):")
-        for name, its in others.items():
-            say(f"  {name}: {_separated(its)}")
+        for name, its_pairs in others.items():
+            say(f"  {name}: {_separated(its_pairs)}")
     say(
-        f"t tests at alpha = {found[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
+        f"t tests at alpha = {comparisons[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
         "Intervals are not corrected. --all prints every pair with its p-value."
     )
 
 
 def _separated(pairs: Sequence[Comparison]) -> str:
-    return f"{sum(one.separated for one in pairs)} of {count(len(pairs), 'pair')} separated"
+    return f"{sum(pair.separated for pair in pairs)} of {count(len(pairs), 'pair')} separated"
 
 
 def _winners(pairs: Sequence[Comparison]) -> list[str]:
     """Who is better than whom, and by how much: a line for each pair with a reference, or else for each better arm."""
     way = "better" if pairs[0].judged else "lower"
     beaten: dict[str, list[str]] = {}
-    for one in pairs:
-        if one.separated:
-            gain, low, high = with_error(one.gain, one.low, one.high)
-            beaten.setdefault(one.agent, []).append(f"{one.other} by {gain} [{low}, {high}]")
+    for pair in pairs:
+        if pair.separated:
+            gain, low, high = with_error(pair.gain, pair.low, pair.high)
+            beaten.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
     if reference_of(pairs) is None:
         return [f"{agent} is {way} than {'; '.join(others)}" for agent, others in beaten.items()]
     return [f"{agent} is {way} than {other}" for agent, others in beaten.items() for other in others]

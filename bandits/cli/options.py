@@ -1,220 +1,141 @@
-"""Options and arguments that several commands share: one name, one help text.
+"""Options and arguments that several commands share: one name, one meaning, one help text.
 
-A command takes those that belong together as one dataclass, which `grouped` spells out for typer.
+A command takes those that belong together as one dataclass, which `signatures.for_typer` spells out.
 """
 
 from __future__ import annotations
 
-import inspect
 import os
-from collections.abc import Callable
-from dataclasses import MISSING, dataclass, field, fields, is_dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Literal, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, Literal
 
-import typer
+from typer import Argument, Option
 
-from ..errors import BadParameter, UsageError
+from ..errors import UsageError
 from .typed_numbers import share
 
 if TYPE_CHECKING:
+    from ..scheduler.declaration import Declaration
+    from ..scheduler.progress import Progress
     from ..scheduler.settings import Settings
 
 __all__ = [
-    "Alpha",
     "AsJson",
     "Backend",
     "Batch",
     "Changes",
-    "Column",
     "Device",
     "Display",
     "Execution",
-    "GpusPerJob",
-    "Margin",
-    "MaxReplications",
-    "Moved",
-    "NameOrFile",
-    "NewFigure",
     "NewRun",
-    "NewTable",
-    "OnlyAgents",
-    "OnlyEnvironments",
     "Plugins",
     "Quiet",
-    "RayAddress",
-    "RunPlace",
-    "RunPlaces",
-    "SkipDamaged",
-    "Stopping",
-    "TaskTimeout",
+    "RunPath",
+    "Seed",
     "TrialChanges",
-    "UntilSeparated",
-    "WithReport",
     "Workers",
-    "grouped",
+    "file",
+    "path",
 ]
 
 
-def place(text: str) -> str:
-    """A path or URI as typed; ~ is the home folder, also where the shell has left it, as in ``--out=~/run``.
-
-    Raises:
-        UsageError: The text is empty, as of a variable that is not set.
-    """
+def path(text: str) -> str:
+    """A path or URI as typed; ~ is the home folder, also where the shell has left it, as in ``--out=~/run``."""
     if not text:
         raise UsageError("the name is empty: give a path or a name. Is a shell variable not set?")
     return os.path.expanduser(text)  # noqa: PTH111 - Path would break URIs, and raises where there is no such user
 
 
 def file(text: str) -> Path:
-    """The same for files."""
+    """The path of a local file, with ~ read as `path` reads it."""
     return Path(os.path.expanduser(text))  # noqa: PTH111 - as above
 
 
-Decimal = Annotated[
-    Literal[",", "."] | None,
-    typer.Option(
-        help="Decimal mark of the table: , or . Needed only if a number such as 1,250 may mean two things.",
-    ),
-]
-Plugins = Annotated[
+def _load_plugins(files: list[Path]) -> list[Path]:
+    for plugin in files:
+        from ..plugins import load_plugin
+
+        load_plugin(plugin)
+    return files
+
+
+Plugins = Annotated[  # they are loaded as the option is read, so a command need only name it
     list[Path],
-    typer.Option(
-        "--plugin", parser=file, metavar="FILE", help="Python file that registers agents, environments or experiments."
+    Option(
+        "--plugin",
+        parser=file,
+        callback=_load_plugins,
+        metavar="FILE",
+        help="Python file that registers agents, environments or experiments.",
     ),
 ]
-AsJson = Annotated[bool, typer.Option("--json", help="Print JSON, for use in scripts.")]
-Column = Annotated[
-    str | None, typer.Option(help="Log column to show; default: regret. For neural runs: a metric; default: all.")
-]
-OnlyAgents = Annotated[str | None, typer.Option("--agents", help="Only these agents, separated by commas.")]
-OnlyEnvironments = Annotated[
-    list[str] | None, typer.Option("--environment", metavar="NAME", help="Only this environment; may be repeated.")
-]
-NameOrFile = Annotated[
-    str, typer.Argument(metavar="NAME|FILE.py", parser=place, help="Name of an experiment, or a Python file with one.")
-]
-RunPlace = Annotated[str, typer.Argument(metavar="RUN", parser=place, help="Run folder, path or URI.")]
-RunPlaces = Annotated[
-    list[str], typer.Argument(metavar="RUN...", parser=place, help="Run folders, paths, URIs or patterns.")
-]
+AsJson = Annotated[bool, Option("--json", help="Print JSON, for use in scripts.")]
+Quiet = Annotated[bool, Option("--quiet", help="Do not show progress.")]
+Seed = Annotated[int, Option(help="Seed of all randomness.")]
+RunPath = Annotated[str, Argument(metavar="RUN", parser=path, help="Run folder, path or URI.")]
 NewRun = Annotated[
-    str | None,
-    typer.Option("--out", metavar="FOLDER", parser=place, help="Run folder or URI; default: results/NAME-TIME."),
+    str | None, Option(metavar="FOLDER", parser=path, help="Run folder or URI; default: results/NAME-TIME.")
 ]
-NewTable = Annotated[
-    Path | None,
-    typer.Option(
-        "--out", metavar="FILE", parser=file, help="File to write; default: print the table (csv and latex only)."
-    ),
-]
-NewFigure = Annotated[
-    Path | None,
-    typer.Option(
-        "--out", metavar="FILE", parser=file, help="PNG, SVG or PDF, or a folder; default: RUN/figures/KIND.png."
-    ),
-]
-SkipDamaged = Annotated[
-    bool, typer.Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
-]
-UntilSeparated = Annotated[
-    bool,
-    typer.Option(
-        "--until-separated",
-        help="Compare agents after R, 2R, 4R, ... replications, and stop when every pair is separated.",
-    ),
-]
-MaxReplications = Annotated[
-    int | None,
-    typer.Option(help="With --until-separated: maximum number of replications; default: 64 times --replications."),
-]
-Alpha = Annotated[
-    float | None,
-    typer.Option(help="With --until-separated: largest probability of any wrong claim; default: 0.05."),
-]
-Margin = Annotated[
-    float | None,
-    typer.Option(help="With --until-separated: treat agents as equal if their regret differs by less than this."),
-]
-Backend = Annotated[str, typer.Option(help="Where to run: auto, serial, pool (processes) or ray.")]
-Workers = Annotated[int | None, typer.Option(help="Worker processes; default: all cores.")]
-TaskTimeout = Annotated[
-    float | None,
-    typer.Option(
-        metavar="SECONDS",
-        help="Stop tasks that take longer; their cells fail. Default: one hour, or 100 times the predicted time; "
-        "no limit if there is no prediction.",
-    ),
-]
-RayAddress = Annotated[str | None, typer.Option(help="Join the Ray cluster at this address.")]
+Backend = Annotated[str, Option(help="Where to run: auto, serial, pool (processes) or ray.")]
+Workers = Annotated[int | None, Option(help="Worker processes; default: all cores.")]
 Batch = Annotated[
     int | None,
-    typer.Option(min=1, help="Replications per batch. Does not change results (neural trials: only rounding errors)."),
+    Option(min=1, help="Replications per batch. Does not change results (neural trials: only rounding errors)."),
 ]
-Device = Annotated[str, typer.Option(help="For neural trials: auto (a GPU if there is one), cpu or cuda.")]
-GpusPerJob = Annotated[
-    float | None,
-    typer.Option(help="For neural trials: GPUs per worker, such as 0.25 or 2; default: as the trial declares."),
-]
-Model = Annotated[
-    str | None,
-    typer.Option(
-        metavar="FOLDER",
-        parser=place,
-        help="Pipeline of diffusers, or a transformer that reads text: a folder written by save_pretrained, or a name "
-        "in the local cache of the hub. Nothing is downloaded.",
-    ),
-]
-Images = Annotated[
-    str | None,
-    typer.Option(
-        metavar="PLACE",
-        parser=place,
-        help="With --model: images of your own, as a folder of files, a tensor, or a data set of Hugging Face. "
-        "For unlearning: a folder with a subfolder for each class.",
-    ),
-]
-Text = Annotated[
-    str | None,
-    typer.Option(metavar="PLACE", parser=place, help="For trials that read: a file or folder with text of your own."),
-]
-Quiet = Annotated[bool, typer.Option("--quiet", help="Do not show progress.")]
-WithReport = Annotated[bool, typer.Option("--report", help="Write report.html and figures at the end.")]
+Device = Annotated[str, Option(help="For neural trials: auto (a GPU if there is one), cpu or cuda.")]
 
 
 @dataclass(frozen=True)
 class TrialChanges:
     """What commands may change of a neural experiment."""
 
-    seed: Annotated[int | None, typer.Option(help="Seed of all randomness.")] = None
-    set_: Annotated[list[str], typer.Option("--set", metavar="NAME.PARAM=VALUE", help="Change a parameter.")] = field(
-        default_factory=list
-    )
-    only: Annotated[
+    agents: Annotated[
         list[str],
-        typer.Option(
-            "--only",
-            metavar="NAME",
-            help="Play only agents (or trials) with this name, as in the table: ucb1, 'ucb1(c=1.0)', psld.",
+        Option(
+            metavar="NAME,...",
+            help="Play these agents (or trials), such as ucb1,moss,'ucb1(c=1.0)'. With + before the list, play them "
+            "beside the experiment's own: +my_agent.",
         ),
     ] = field(default_factory=list)
+    seed: Annotated[int | None, Option(help="Seed of all randomness.")] = None
+    set_: Annotated[list[str], Option("--set", metavar="NAME.PARAM=VALUE", help="Change a parameter.")] = field(
+        default_factory=list
+    )
     sweep: Annotated[
         list[str],
-        typer.Option(
-            "--sweep",
+        Option(
             metavar="NAME.PARAM=[V,V,..]",
             help="Try several values of a parameter instead of its own. A.X,B.Y=[[V,V],..] changes two parameters "
             "together.",
         ),
     ] = field(default_factory=list)
-    smoke: Annotated[bool, typer.Option("--smoke", help="Run a small version, as a quick test.")] = False
-    full: Annotated[bool, typer.Option("--full", help="Run neural trials at full size even on a CPU.")] = False
-    model: Model = None
-    images: Images = None
-    text: Text = None
+    smoke: Annotated[bool, Option("--smoke", help="Run a small version, as a quick test.")] = False
+    full: Annotated[bool, Option("--full", help="Run neural trials at full size even on a CPU.")] = False
+    model: Annotated[
+        str | None,
+        Option(
+            metavar="FOLDER",
+            parser=path,
+            help="Pipeline of diffusers, or a transformer that reads text: a folder written by save_pretrained, or a "
+            "name in the local cache of the hub. Nothing is downloaded.",
+        ),
+    ] = None
+    images: Annotated[
+        str | None,
+        Option(
+            metavar="PATH",
+            parser=path,
+            help="With --model: images of your own, as a folder of files, a tensor, or a data set of Hugging Face. "
+            "For unlearning: a folder with a subfolder for each class.",
+        ),
+    ] = None
+    text: Annotated[
+        str | None,
+        Option(metavar="PATH", parser=path, help="For trials that read: a file or folder with text of your own."),
+    ] = None
     keep: Annotated[
-        int | None, typer.Option(min=0, help="For neural trials: save the pictures of this many replications.")
+        int | None, Option(min=0, help="For neural trials: save the pictures of this many replications.")
     ] = None
 
 
@@ -222,47 +143,37 @@ class TrialChanges:
 class Changes(TrialChanges):
     """What `bandits run` may change of an experiment."""
 
-    horizon: Annotated[int | None, typer.Option(help="Number of rounds T.")] = None
-    replications: Annotated[int | None, typer.Option(help="Number of independent replications R.")] = None
-    checkpoints: Annotated[int | None, typer.Option(help="Number of rounds to record, log-spaced.")] = None
-    every: Annotated[int | None, typer.Option(help="Record every N-th round instead.")] = None
-    agent: Annotated[
-        list[str],
-        typer.Option("--agent", metavar="NAME", help="Add this agent, such as moss or 'ucb1(c=1.0)'."),
-    ] = field(default_factory=list)
-    pulls: Annotated[bool, typer.Option("--pulls", help="Record how often each arm was played.")] = False
-    per_learner: Annotated[bool, typer.Option("--per-learner", help="Log each learner of a population separately.")] = (
-        False
-    )
+    horizon: Annotated[int | None, Option(help="Number of rounds T.")] = None
+    replications: Annotated[int | None, Option(help="Number of independent replications R.")] = None
+    checkpoints: Annotated[int | None, Option(help="Number of rounds to record, log-spaced.")] = None
+    every: Annotated[int | None, Option(help="Record every N-th round instead.")] = None
+    pulls: Annotated[bool, Option("--pulls", help="Record how often each arm was played.")] = False
+    per_learner: Annotated[bool, Option("--per-learner", help="Log each learner of a population separately.")] = False
     shuffle_arms: Annotated[
-        bool, typer.Option("--shuffle-arms", help="Put the arms in a new random order in every replication.")
+        bool, Option("--shuffle-arms", help="Put the arms in a new random order in every replication.")
     ] = False
     log: Annotated[
         Literal["full", "summary"] | None,
-        typer.Option(help="summary keeps means, spread and quantiles instead of each replication."),
+        Option(help="summary keeps means, spread and quantiles instead of each replication."),
     ] = None
     delay: Annotated[
         str | None,
-        typer.Option(
+        Option(
             metavar="ROUNDS",
             help="Delay rewards by this many rounds: a number, exponential:MEAN, or a file with delays to draw from.",
         ),
     ] = None
-    batch_every: Annotated[int | None, typer.Option(help="Give agents their rewards only every N rounds.")] = None
+    batch_every: Annotated[int | None, Option(help="Give agents their rewards only every N rounds.")] = None
     missing: Annotated[
         float | None,
-        typer.Option(
-            parser=share("--missing"),
-            metavar="SHARE",
-            help="Fraction of the rewards that never arrive.",
-        ),
+        Option(parser=share("--missing"), metavar="SHARE", help="Fraction of the rewards that never arrive."),
     ] = None
     window: Annotated[
-        int | None, typer.Option(help="For conversions: after this many rounds, a play without a reward counts as 0.")
+        int | None, Option(help="For conversions: after this many rounds, a play without a reward counts as 0.")
     ] = None
 
-    def given(self, *names: str) -> dict[str, Any]:
-        """Those of these fields that were given."""
+    def typed(self, *names: str) -> dict[str, Any]:
+        """The values of those of these options that were typed."""
         return {name: value for name in names if (value := getattr(self, name)) is not None}
 
 
@@ -272,10 +183,20 @@ class Execution:
 
     backend: Backend = "auto"
     workers: Workers = None
-    ray_address: RayAddress = None
-    task_timeout: TaskTimeout = None
+    ray_address: Annotated[str | None, Option(help="Join the Ray cluster at this address.")] = None
+    task_timeout: Annotated[
+        float | None,
+        Option(
+            metavar="SECONDS",
+            help="Stop tasks that take longer; their cells fail. Default: one hour, or 100 times the predicted time; "
+            "no limit if there is no prediction.",
+        ),
+    ] = None
     device: Device = "auto"
-    gpus_per_job: GpusPerJob = None
+    gpus_per_job: Annotated[
+        float | None,
+        Option(help="For neural trials: GPUs per worker, such as 0.25 or 2; default: as the trial declares."),
+    ] = None
 
     def settings(self) -> Settings:
         """The same for the scheduler, checked."""
@@ -285,70 +206,15 @@ class Execution:
 
 
 @dataclass(frozen=True)
-class Stopping:
-    """Whether to go on until every pair of agents is settled, and how."""
-
-    until_separated: UntilSeparated = False
-    max_replications: MaxReplications = None
-    alpha: Alpha = None
-    margin: Margin = None
-
-    def check(self) -> None:
-        """Refuse options that belong to --until-separated without it."""
-        for name in ("max_replications", "alpha", "margin"):
-            if not self.until_separated and getattr(self, name) is not None:
-                raise BadParameter(f"--{name.replace('_', '-')} works only with --until-separated")
-
-
-@dataclass(frozen=True)
-class Moved:
-    """Where a neural run finds now what it was given."""
-
-    model: Annotated[
-        str | None,
-        typer.Option(metavar="FOLDER", parser=place, help="New folder of its pre-trained model, if it has moved."),
-    ] = None
-    images: Annotated[
-        str | None, typer.Option(metavar="PLACE", parser=place, help="New place of its images, if they have moved.")
-    ] = None
-    text: Annotated[
-        str | None, typer.Option(metavar="PLACE", parser=place, help="New place of its text, if it has moved.")
-    ] = None
-
-    def given(self) -> dict[str, str]:
-        """Those that were given, by name."""
-        return {name: value for name, value in vars(self).items() if value is not None}
-
-
-@dataclass(frozen=True)
 class Display:
     """What is printed meanwhile and at the end."""
 
-    report: WithReport = False
+    report: Annotated[bool, Option("--report", help="Write report.html and figures at the end.")] = False
     quiet: Quiet = False
     as_json: AsJson = False
 
+    def progress(self, declared: Declaration) -> Progress:
+        """A new display of progress on stderr."""
+        from ..scheduler.progress import make_progress
 
-def grouped(command: Callable[..., None]) -> Callable[..., None]:
-    """Show typer the fields of dataclasses among a command's parameters as options of their own."""
-    parameters = inspect.signature(command, eval_str=True).parameters
-    groups: dict[str, Any] = {name: one.annotation for name, one in parameters.items() if is_dataclass(one.annotation)}
-    shown: list[inspect.Parameter] = []
-    for name, one in parameters.items():
-        if name not in groups:
-            shown.append(one.replace(kind=inspect.Parameter.KEYWORD_ONLY))
-            continue
-        types = get_type_hints(groups[name], include_extras=True)
-        for one_of in fields(groups[name]):
-            default = one_of.default if one_of.default_factory is MISSING else one_of.default_factory()
-            option = inspect.Parameter(one_of.name, inspect.Parameter.KEYWORD_ONLY, default=default)
-            shown.append(option.replace(annotation=types[one_of.name]))
-
-    def call(**given: Any) -> None:
-        built = {name: group(**{f.name: given.pop(f.name) for f in fields(group)}) for name, group in groups.items()}
-        command(**given, **built)
-
-    call.__name__, call.__doc__, call.__module__ = command.__name__, command.__doc__, command.__module__
-    call.__signature__ = inspect.Signature(shown)  # type: ignore[attr-defined]  # what `inspect.signature` returns
-    call.__annotations__ = {one.name: one.annotation for one in shown}
-    return call
+        return make_progress(declared.horizon, quiet=self.quiet)

@@ -2,62 +2,90 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
-import typer
+from typer import Argument, Option
 
 from ..errors import BadParameter, NotLogged
-from ..text.labels import split
-from ..text.terminal import hand_over, remark, say
-from .options import (
-    AsJson,
-    Column,
-    NewFigure,
-    NewTable,
-    OnlyAgents,
-    OnlyEnvironments,
-    RunPlace,
-    RunPlaces,
-    SkipDamaged,
-)
-from .printing import as_records
+from ..text.labels import names_in
+from ..text.terminal import hand_over, print_json, remark, say
+from .options import AsJson, RunPath, file, path
 
 if TYPE_CHECKING:
-    from ..results.cells import CellFacts
     from ..results.log import Log
     from ..results.trial_log import NeuralLog
 
 __all__ = ["compare", "export", "plot", "report", "show", "watch"]
 
+RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Run folders, paths, URIs or patterns.")]
+Column = Annotated[
+    str | None, Option(help="Log column to show; default: regret. For neural runs: a metric; default: all.")
+]
+SkipDamaged = Annotated[
+    bool, Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
+]
+
+
+@dataclass(frozen=True)
+class Selection:
+    """Which part of a log is read."""
+
+    agents: Annotated[list[str], Option(metavar="NAME,...", help="Only these agents (or trials).")] = field(
+        default_factory=list
+    )
+    environment: Annotated[list[str], Option(metavar="NAME", help="Only this environment; may be repeated.")] = field(
+        default_factory=list
+    )
+    skip_damaged: SkipDamaged = False
+
+    def load(self, runs: list[str]) -> Any:
+        """The whole log of one run, or of several as one."""
+        from ..results.log import load
+
+        return load(runs, skip_damaged=self.skip_damaged)
+
+    def names(self, log: Log | None = None) -> list[str] | None:
+        """Names of the agents of a log, or of trials; None for all."""
+        titles = () if log is None else {facts.agent for facts in log.cells}
+        return names_in([text for text in self.agents if text], titles) or None
+
+    def of(self, log: Log | NeuralLog) -> Any:
+        """That part of a log."""
+        from ..results.log import Log
+
+        if isinstance(log, Log):
+            return log.select(self.names(log), self.environment or None)
+        if self.environment:
+            raise BadParameter("--environment does not work with neural runs")
+        return log.select(self.names())
+
 
 def show(
-    places: RunPlaces,
-    at: Annotated[int | None, typer.Option(help="Round to summarise; default: the horizon.")] = None,
-    agents: OnlyAgents = None,
-    environment: OnlyEnvironments = None,
+    runs: RunPaths,
+    selection: Selection,
+    at: Annotated[int | None, Option(help="Round to summarise; default: the horizon.")] = None,
     column: Column = None,
     against: Annotated[
         str | None,
-        typer.Option(metavar="KIND.PARAM", help="Show one column per value of a swept parameter, such as agent.c."),
+        Option(metavar="KIND.PARAM", help="Show one column per value of a swept parameter, such as agent.c."),
     ] = None,
     best: Annotated[
         str | None,
-        typer.Option(metavar="METRIC", help="For neural runs: show only the arm with the best mean of METRIC."),
+        Option(metavar="METRIC", help="For neural runs: show only the arm with the best mean of METRIC."),
     ] = None,
     by: Annotated[
-        str | None, typer.Option(metavar="PARAM,...", help="With --best: the best arm for each value of PARAM.")
+        str | None, Option(metavar="PARAM,...", help="With --best: the best arm for each value of PARAM.")
     ] = None,
     judge: Annotated[
         str | None,
-        typer.Option(
+        Option(
             metavar="MODEL",
             help="For neural runs: measure the pictures that were kept. 'lpips' is LPIPS; an image model, such as "
             "facebook/dinov2-small, or 'inception' gives KID.",
         ),
     ] = None,
-    skip_damaged: SkipDamaged = False,
     as_json: AsJson = False,
 ) -> None:
     """Print mean regret with 95 % intervals, and the lower bound.
@@ -67,28 +95,25 @@ def show(
     Example: bandits show results/quickstart-20260101T000000Z
     """
     from ..results.log import Log
-    from .tables import print_any_summary, print_judged, print_pivot
+    from .tables import print_judged, print_pivot, print_summary
 
-    opened = chosen_part(open_logs(places, skip_damaged), agents, environment)
+    opened = selection.of(selection.load(runs))
     if against is not None:
         if not isinstance(opened, Log):
             raise BadParameter("--against does not work with neural runs; use --best METRIC --by PARAM")
         column = opened.column(column)
         pivot = opened.pivot(against, at, column=column)
-        name_damaged(opened)
-        if as_json:
-            hand_over(json.dumps(as_records(pivot.reset_index())))
-        else:
-            print_pivot(pivot, column, at)
+        _name_damaged(opened)
+        print_json(pivot.reset_index().to_dict("records")) if as_json else print_pivot(pivot, column, at)
         return
     if judge is not None:
         if isinstance(opened, Log):
             raise BadParameter("--judge works only with neural runs that kept pictures")
         from ..neural.picture_metrics import judge_pictures
 
-        found = judge_pictures(opened, judge)
-        name_damaged(opened)
-        hand_over(json.dumps(as_records(found))) if as_json else print_judged(found)
+        scores = judge_pictures(opened, judge)
+        _name_damaged(opened)
+        print_json(scores.to_dict("records")) if as_json else print_judged(scores)
         return
     if best is None and by is not None:
         raise BadParameter("--by works only with --best METRIC")
@@ -97,38 +122,34 @@ def show(
     if best is not None and column is not None:
         raise BadParameter("--column does not work with --best METRIC, which shows that metric")
     if best is not None:
-        summary = opened.best(best, listed(by) or (), at)
+        summary = opened.best(best, names_in([by]) if by else (), at)
     elif isinstance(opened, Log):
         summary = opened.summary(at, column=column)
     else:
         summary = opened.summary(at, metric=column)
-    name_damaged(opened)
+    _name_damaged(opened)
     if as_json:
-        hand_over(json.dumps(as_records(summary)))
+        print_json(summary.to_dict("records"))
     else:
-        print_any_summary(opened, summary, column)
+        print_summary(opened, summary, column)
         if not summary["replications"].any():
             remark(f"note: {opened.why_empty()}")
 
 
 def compare(
-    places: RunPlaces,
-    at: Annotated[int | None, typer.Option(help="Round to compare at; default: the horizon.")] = None,
-    agents: OnlyAgents = None,
-    environment: OnlyEnvironments = None,
+    runs: RunPaths,
+    selection: Selection,
+    at: Annotated[int | None, Option(help="Round to compare at; default: the horizon.")] = None,
     column: Column = None,
-    against: Annotated[
+    reference: Annotated[
         str | None,
-        typer.Option(
+        Option(
             metavar="ARM",
             help="For neural runs: compare only with this arm; 'all' compares every pair. Default: as declared.",
         ),
     ] = None,
-    alpha: Annotated[float, typer.Option(help="Largest probability of a wrong claim about any pair.")] = 0.05,
-    every: Annotated[
-        bool, typer.Option("--all", help="Print every pair. By default, long lists are shortened.")
-    ] = False,
-    skip_damaged: SkipDamaged = False,
+    alpha: Annotated[float, Option(help="Largest probability of a wrong claim about any pair.")] = 0.05,
+    all_pairs: Annotated[bool, Option("--all", help="Print every pair. By default, long lists are shortened.")] = False,
     as_json: AsJson = False,
 ) -> None:
     """Compare every pair of agents, and say which is better.
@@ -142,69 +163,64 @@ def compare(
     from ..results.identification import answering
     from ..results.log import Log
     from ..results.pairs import MANY_PAIRS
-    from .neural_compare import print_answer, print_separated
+    from .neural_compare import print_claim, print_separated
     from .tables import print_comparisons, print_verdicts
 
-    opened = open_logs(places, skip_damaged)
-    chosen = chosen_part(opened, agents, environment)
+    opened = selection.load(runs)
+    chosen = selection.of(opened)
     if not isinstance(chosen, Log):
-        found = chosen.comparisons(column, at, against=against, alpha=alpha)
-        name_damaged(opened)
+        pairs = chosen.comparisons(column, at, against=reference, alpha=alpha)
+        _name_damaged(opened)
         if as_json:
-            hand_over(json.dumps({"pairs": as_records([one.as_row() for one in found])}))
-        elif every:
-            print_comparisons(found)
+            print_json({"pairs": [pair.as_row() for pair in pairs]})
+        elif all_pairs:
+            print_comparisons(pairs)
         else:
             if column is None:
-                print_answer(chosen, found)
-            print_separated(found)
+                print_claim(chosen, pairs)
+            print_separated(pairs)
         return
-    if against is not None:
-        raise BadParameter("--against works only with neural runs; for agents, use --agents")
+    if reference is not None:
+        raise BadParameter("--reference works only with neural runs; for agents, use --agents")
     only_answers = len(answering(chosen)) == len(chosen.cells)  # their regret says little: they look for an arm
     column = chosen.column("samples" if column is None and only_answers else column)
-    found = chosen.comparisons(at, column=column, alpha=alpha, most=None if every or as_json else MANY_PAIRS)
+    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=None if all_pairs or as_json else MANY_PAIRS)
     best = chosen.best(at, column) if len({facts.noise for facts in chosen.cells}) == 1 else None
     try:
         verdicts = opened.verdicts()
     except NotLogged as error:  # a damaged part was skipped
         verdicts = None
         remark(f"no sequential test: {error}")
-    name_damaged(opened)
+    _name_damaged(opened)
     if as_json:
-        answer = {
-            "pairs": as_records([one.as_row() for one in found]),
-            "best": None if best is None else as_records(best),
-            "sequential": None if verdicts is None else as_records(verdicts),
-        }
-        hand_over(json.dumps(answer))
+        tables = {"best": best, "sequential": verdicts}
+        records = {key: None if table is None else table.to_dict("records") for key, table in tables.items()}
+        print_json({"pairs": [pair.as_row() for pair in pairs], **records})
         return
-    print_comparisons(found, best, every=every)
+    print_comparisons(pairs, best, every=all_pairs)
     if verdicts is not None:
         print_verdicts(verdicts)
 
 
 def export(
-    places: RunPlaces,
+    runs: RunPaths,
+    selection: Selection,
     format_: Annotated[
-        str | None,
-        typer.Option("--format", help="csv, parquet or latex; default: as --out ends, else csv."),
+        str | None, Option("--format", help="csv, parquet or latex; default: as --out ends, else csv.")
     ] = None,
     table: Annotated[
         str,
-        typer.Option(
+        Option(
             help="summary, compare, best, slope, bound, allocation, parameters or log (every row). For neural runs: "
             "summary, compare or log."
         ),
     ] = "summary",
-    at: Annotated[
-        int | None, typer.Option(help="Round to export; default: the horizon (table log: every round).")
-    ] = None,
-    agents: OnlyAgents = None,
-    environment: OnlyEnvironments = None,
+    at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
     column: Column = None,
-    out: NewTable = None,
-    skip_damaged: SkipDamaged = False,
+    out: Annotated[
+        Path | None,
+        Option(metavar="FILE", parser=file, help="File to write; default: print the table (csv and latex only)."),
+    ] = None,
 ) -> None:
     """Write a table of a run as CSV, Parquet or LaTeX.
 
@@ -213,51 +229,48 @@ def export(
     from .export import write_table
 
     out = None if str(out) == "-" else out
-    opened = chosen_part(open_logs(places, skip_damaged), agents, environment)
+    opened = selection.of(selection.load(runs))
     written = write_table(opened, table, format_, out, at, column)
-    name_damaged(opened)
+    _name_damaged(opened)
     hand_over(written) if out is None else say(written)
 
 
 def plot(
-    place: RunPlace,
+    run: RunPath,
+    selection: Selection,
     kind: Annotated[
         list[str],
-        typer.Option(
+        Option(
             help="regret, ratio, distribution, difference, allocation, messages, spreading, cost, all; may be "
             "repeated. For neural runs: answer."
         ),
     ] = ["regret"],
-    out: NewFigure = None,
-    agents: OnlyAgents = None,
-    environment: OnlyEnvironments = None,
-    log: Annotated[str, typer.Option(help="Logarithmic axes: auto, x, y, xy or none.")] = "auto",
+    out: Annotated[
+        Path | None,
+        Option(metavar="FILE", parser=file, help="PNG, SVG or PDF, or a folder; default: RUN/figures/KIND.png."),
+    ] = None,
+    log: Annotated[str, Option(help="Logarithmic axes: auto, x, y, xy or none.")] = "auto",
     band: Annotated[
         str | None,
-        typer.Option(help="Interval for the mean: t (default), normal or bootstrap. Or median, quantiles or none."),
+        Option(help="Interval for the mean: t (default), normal or bootstrap. Or median, quantiles or none."),
     ] = None,
-    at: Annotated[
-        int | None, typer.Option(help="The round, for figures of a single round; default: the horizon.")
-    ] = None,
+    at: Annotated[int | None, Option(help="The round, for figures of a single round; default: the horizon.")] = None,
     reference: Annotated[
         str | None,
-        typer.Option(metavar="AGENT", help="For --kind difference: the agent to subtract; default: the best."),
+        Option(metavar="AGENT", help="For --kind difference: the agent to subtract; default: the best."),
     ] = None,
     against: Annotated[
         str | None,
-        typer.Option(
-            metavar="KIND.PARAM", help="Draw regret or ratio against a swept parameter, such as environment.gap."
-        ),
+        Option(metavar="KIND.PARAM", help="Draw regret or ratio against a swept parameter, such as environment.gap."),
     ] = None,
     column: Annotated[
-        str | None, typer.Option(help="Log column to draw instead of regret, such as reward or messages.")
+        str | None, Option(help="Log column to draw instead of regret, such as reward or messages.")
     ] = None,
-    style: Annotated[str, typer.Option(help="default or publication (for print, also readable in grey).")] = "default",
+    style: Annotated[str, Option(help="default or publication (for print, also readable in grey).")] = "default",
     width: Annotated[
         str | None,
-        typer.Option(help="With --style publication: one-column (default), two-column, or a length such as 120mm."),
+        Option(help="With --style publication: one-column (default), two-column, or a length such as 120mm."),
     ] = None,
-    skip_damaged: SkipDamaged = False,
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
@@ -267,18 +280,21 @@ def plot(
     from ..results.log import load_regret
 
     choices: dict[str, Any] = {"log": log, "band": band, "at": at, "reference": reference, "against": against}
-    choices |= {"environments": environment or None, "column": column}
+    choices |= {"environments": selection.environment or None, "column": column}
     if kind == ["answer"]:
-        if any(value not in (None, "auto") for value in (*choices.values(), agents, width)) or style != "default":
+        if (
+            any(value not in (None, "auto") for value in (*choices.values(), selection.names(), width))
+            or style != "default"
+        ):
             raise BadParameter("--kind answer takes no option but --out")
-        opened = open_logs([place], skip_damaged)
-        say(save_answer(opened, place, out))
-        name_damaged(opened)
+        opened = selection.load([run])
+        say(save_answer(opened, run, out))
+        _name_damaged(opened)
         return
-    opened = load_regret(place, skip_damaged=skip_damaged)
-    choices["agents"] = listed(agents, opened.cells)
-    drawn, left_out = save_kinds(opened, place, kind, out, style=style, width=width, **choices)
-    name_damaged(opened)
+    opened = load_regret(run, skip_damaged=selection.skip_damaged)
+    choices["agents"] = selection.names(opened)
+    drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
+    _name_damaged(opened)
     for figure in drawn:
         say(figure.path)
         if style != "default":
@@ -287,22 +303,23 @@ def plot(
         remark(f"left out: {line}")
 
 
-def report(place: RunPlace, skip_damaged: SkipDamaged = False) -> None:
+def report(run: RunPath, skip_damaged: SkipDamaged = False) -> None:
     """Write report.html: one page with all tables and figures.
 
     Example: bandits report results/quickstart-20260101T000000Z
     """
     from ..report.write import write_report_of
+    from ..results.log import load
 
-    opened = open_logs([place], skip_damaged)
-    written = write_report_of(opened, place)
-    name_damaged(opened)
+    opened = load([run], skip_damaged=skip_damaged)
+    written = write_report_of(opened, run)
+    _name_damaged(opened)
     say(written)
 
 
 def watch(
-    place: RunPlace,
-    pause: Annotated[float, typer.Option(min=0.1, help="Seconds between updates.")] = 2.0,
+    run: RunPath,
+    pause: Annotated[float, Option(min=0.1, help="Seconds between updates.")] = 2.0,
 ) -> None:
     """Follow a run in the terminal.
 
@@ -312,41 +329,10 @@ def watch(
     """
     from .watch import watch as follow
 
-    follow(place, pause=pause)
+    follow(run, pause=pause)
 
 
-def open_logs(places: list[str], skip_damaged: bool) -> Any:
-    """The log of one run or of several as one."""
-    from ..results.log import load
-
-    return load(places, skip_damaged=skip_damaged)
-
-
-def chosen_part(opened: Any, agents: str | None, environments: list[str] | None) -> Any:
-    """The part of a log for some agents and environments; for neural runs, for some trials."""
-    from ..results.log import Log
-
-    if isinstance(opened, Log):
-        return opened.select(listed(agents, opened.cells), environments)
-    if environments:
-        raise BadParameter("--environment does not work with neural runs")
-    return opened.select(listed(agents))
-
-
-def listed(names: str | None, cells: Sequence[CellFacts] = ()) -> list[str] | None:
-    """Names separated by commas; those in a label stay, such as ``lin_ts(ridge=1, sd=0.5)`` or an agent's title."""
-    if not names:
-        return None
-    parts, known, found = split(names), {facts.agent for facts in cells}, list[str]()
-    while parts:
-        joined = {n: ", ".join(parts[:n]) for n in range(1, len(parts) + 1)}
-        length = next((n for n in reversed(joined) if joined[n] in known), 1)
-        found.append(joined[length])
-        del parts[:length]
-    return found
-
-
-def name_damaged(opened: Log | NeuralLog) -> None:
-    """Say on stderr what was skipped."""
-    for name in opened.damaged:
+def _name_damaged(log: Log | NeuralLog) -> None:
+    """Say on stderr which files were skipped; a log knows once it has been read."""
+    for name in log.damaged:
         remark(f"skipped, damaged: {name}")

@@ -1,51 +1,85 @@
-"""Commands that play: ``run``, ``tune``, ``resume`` and ``verify``; and ``merge``, for what was played apart."""
+"""Commands that play: ``run``, ``resume`` and ``verify``; and ``merge``, for what was played apart."""
 
 from __future__ import annotations
 
-import json
 import shlex
-from dataclasses import replace
+from dataclasses import asdict, dataclass, replace
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import TYPE_CHECKING, Annotated
 
-import typer
+from typer import Argument, Exit, Option
 
 from ..errors import BadParameter
-from ..text.terminal import hand_over, remark, say
+from ..text.terminal import print_json, remark, say
 from ..text.wording import count, duration, file_size
-from .options import (
-    AsJson,
-    Batch,
-    Changes,
-    Device,
-    Display,
-    Execution,
-    Moved,
-    NameOrFile,
-    NewRun,
-    Plugins,
-    RunPlace,
-    Stopping,
-    TrialChanges,
-    grouped,
-    place,
-)
-from .printing import conclude, say_left_out
+from .options import AsJson, Batch, Changes, Device, Display, Execution, NewRun, Plugins, RunPath, path
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from ..scheduler.declaration import Declaration
-    from ..scheduler.progress import Progress
     from ..scheduler.settings import Settings
     from ..simulation.experiment import Experiment
 
-__all__ = ["merge", "resume", "run", "tune", "verify"]
+__all__ = ["merge", "resume", "run", "verify"]
 
 
-@grouped
+@dataclass(frozen=True)
+class Stopping:
+    """Whether to go on until every pair of agents is settled, and how."""
+
+    until_separated: Annotated[
+        bool,
+        Option(
+            "--until-separated",
+            help="Compare agents after R, 2R, 4R, ... replications, and stop when every pair is separated.",
+        ),
+    ] = False
+    max_replications: Annotated[
+        int | None,
+        Option(help="With --until-separated: maximum number of replications; default: 64 times --replications."),
+    ] = None
+    alpha: Annotated[
+        float | None, Option(help="With --until-separated: largest probability of any wrong claim; default: 0.05.")
+    ] = None
+    margin: Annotated[
+        float | None,
+        Option(help="With --until-separated: treat agents as equal if their regret differs by less than this."),
+    ] = None
+
+    def check(self, declared: Declaration) -> None:
+        """Refuse --until-separated for a neural experiment, and its options without it."""
+        from .requests import refuse_for_neural
+
+        if self.until_separated and declared.horizon is None:
+            refuse_for_neural("until-separated")
+        for name in ("max_replications", "alpha", "margin"):
+            if not self.until_separated and getattr(self, name) is not None:
+                raise BadParameter(f"--{name.replace('_', '-')} works only with --until-separated")
+
+
+@dataclass(frozen=True)
+class Moved:
+    """New paths of the files that a neural run reads."""
+
+    model: Annotated[
+        str | None, Option(metavar="FOLDER", parser=path, help="New folder of its pre-trained model, if it has moved.")
+    ] = None
+    images: Annotated[
+        str | None, Option(metavar="PATH", parser=path, help="New path of its images, if they have moved.")
+    ] = None
+    text: Annotated[str | None, Option(metavar="PATH", parser=path, help="New path of its text, if it has moved.")] = (
+        None
+    )
+
+    def paths(self) -> dict[str, str]:
+        """The paths that were typed, by name."""
+        return {name: value for name, value in vars(self).items() if value is not None}
+
+
 def run(
-    experiment: NameOrFile,
+    experiment: Annotated[
+        str, Argument(metavar="NAME|FILE.py", parser=path, help="Name of an experiment, or a Python file with one.")
+    ],
     changes: Changes,
     stopping: Stopping,
     execution: Execution,
@@ -54,27 +88,27 @@ def run(
     batch: Batch = None,
     part: Annotated[
         str | None,
-        typer.Option(metavar="K/N", help="Play the K-th of N parts of the replications; 'bandits merge' joins them."),
+        Option(metavar="K/N", help="Play the K-th of N parts of the replications; 'bandits merge' joins them."),
     ] = None,
     dry_run: Annotated[
         bool,
-        typer.Option("--dry-run", help="Run nothing: say how long it will take here, and how large the log will be."),
+        Option("--dry-run", help="Run nothing: say how long it will take here, and how large the log will be."),
     ] = False,
     plugin: Plugins = [],
 ) -> None:
     """Run an experiment and print its table.
 
-    Example: bandits run quickstart --smoke --set ucb1.c=1.0 --agent my_agent --plugin my_agent.py
+    Example: bandits run quickstart --smoke --set ucb1.c=1.0 --agents +my_agent --plugin my_agent.py
     """
     from ..runs import start
-    from .requests import find_experiment, load_plugins, refuse_for_neural, with_changes
+    from .requests import find_experiment, refuse_for_neural, with_changes
+    from .run_end import conclude, say_left_out
 
-    load_plugins(plugin)
     settings = execution.settings()
     declared, remarks = with_changes(find_experiment(experiment), changes, settings)
     for line in remarks:
         remark(line)
-    stopping.check()
+    stopping.check(declared)
     if part is not None:
         if declared.horizon is None:
             refuse_for_neural("part")
@@ -91,43 +125,38 @@ def run(
     if stopping.until_separated:
         from ..runs.until_separated import StoppingRule, start_until_separated
 
-        if declared.horizon is None:
-            refuse_for_neural("until-separated")
         alpha, margin = (0.05 if stopping.alpha is None else stopping.alpha), stopping.margin or 0.0
         rule = StoppingRule.of(declared.replications, stopping.max_replications, alpha, margin)
-        finished = start_until_separated(declared, rule, out, settings, progress(declared, display), batch)
+        finished = start_until_separated(declared, rule, out, settings, partial(display.progress, declared), batch)
     else:
-        finished = start(declared, out, settings, progress(declared, display)(), batch)
-    if display.quiet and (changes.agent or changes.only):
-        say_left_out(finished.place)
-    conclude(finished, report=display.report, as_json=display.as_json)
+        finished = start(declared, out, settings, display.progress(declared), batch)
+    if display.quiet and changes.agents:
+        say_left_out(finished)
+    conclude(finished, display)
 
 
 def _say_costs(declared: Experiment, settings: Settings, batch: int | None, display: Display) -> None:
     """What a run would cost."""
-    from dataclasses import asdict
-
     from ..runs.costs import predict
 
-    costs = predict(declared, settings, progress(declared, display)(), batch)
+    costs = predict(declared, settings, display.progress(declared), batch)
     if display.as_json:
-        hand_over(json.dumps(asdict(costs)))
+        print_json(asdict(costs))
         return
-    size = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
-    say(f"{size}, {count(declared.horizon, 'round')} each")
+    extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
+    say(f"{extent}, {count(declared.horizon, 'round')} each")
     say(f"core time   {duration(costs.core_seconds)}")
     say(f"wall time   {duration(costs.wall_s)} on {count(costs.workers, 'core')}")
     say(f"log         {file_size(costs.log_bytes)} in {count(costs.tasks, 'file')}")
 
 
-@grouped
 def resume(
-    place: RunPlace,
+    folder: RunPath,
     stopping: Stopping,
     moved: Moved,
     execution: Execution,
     display: Display,
-    replications: Annotated[int | None, typer.Option(help="New total number of replications.")] = None,
+    replications: Annotated[int | None, Option(help="New total number of replications.")] = None,
     batch: Batch = None,
     plugin: Plugins = [],
 ) -> None:
@@ -139,35 +168,26 @@ def resume(
     """
     from ..runs import reopen
     from ..runs import resume as resume_run
-    from .requests import load_plugins, refuse_for_neural
+    from .run_end import conclude
 
-    load_plugins(plugin)
-    _, _, declared = reopen(place)
-    settings = execution.settings()
-    stopping.check()
+    _, _, declared = reopen(folder)
+    settings, progress = execution.settings(), partial(display.progress, declared)
+    stopping.check(declared)
     if stopping.until_separated:
         from ..runs.until_separated import continue_until_separated
 
-        if declared.horizon is None:
-            refuse_for_neural("until-separated")
-        if given := moved.given():
-            declared.moved(**given)  # refuses them
+        if paths := moved.paths():
+            declared.moved(**paths)  # refuses them
         if replications is not None:
             raise BadParameter(
                 "use either --replications or --until-separated, not both; --max-replications sets the limit"
             )
         finished = continue_until_separated(
-            place,
-            stopping.max_replications,
-            stopping.alpha,
-            stopping.margin,
-            settings,
-            progress(declared, display),
-            batch,
+            folder, stopping.max_replications, stopping.alpha, stopping.margin, settings, progress, batch
         )
     else:
-        finished = resume_run(place, settings, progress(declared, display)(), batch, replications, **moved.given())
-    conclude(finished, report=display.report, as_json=display.as_json)
+        finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
+    conclude(finished, display)
 
 
 def _part(text: str) -> tuple[int, int]:
@@ -179,8 +199,10 @@ def _part(text: str) -> tuple[int, int]:
 
 
 def merge(
-    runs: Annotated[list[str], typer.Argument(metavar="RUN...", help="Parts that 'bandits run --part K/N' wrote.")],
-    out: Annotated[str, typer.Option(metavar="DIR", help="New folder for the whole run.")],
+    runs: Annotated[
+        list[str], Argument(metavar="RUN...", parser=path, help="Parts that 'bandits run --part K/N' wrote.")
+    ],
+    out: Annotated[str, Option(metavar="FOLDER", parser=path, help="New folder for the whole run.")],
 ) -> None:
     """Join parts of a run that were played apart.
 
@@ -189,93 +211,16 @@ def merge(
     from ..runs.merge import merge as merge_runs
 
     merged = merge_runs(runs, Path(out) if "://" not in out else out)
-    size = f"{len(runs)} parts, {merged.replications:,} replications of {len(merged.cells)} cells"
-    say(f"run     {merged.place}  ({size})")
+    extent = f"{len(runs)} parts, {merged.replications:,} replications of {len(merged.cells)} cells"
+    say(f"run     {merged.place}  ({extent})")
     if merged.missing:
         remark(f"{merged.missing:,} replications are missing. 'bandits resume {shlex.quote(merged.place)}' plays them")
 
 
-@grouped
-def tune(
-    experiment: Annotated[
-        str,
-        typer.Argument(
-            metavar="COMMAND|FILE.py:FUNCTION|NAME|FILE.py",
-            parser=place,
-            help="A command with places such as {lr}, or a Python function; or an experiment by its name or file.",
-        ),
-    ],
-    budget: Annotated[int, typer.Option(min=1, help="Number of replications of all trials together, or of tries.")],
-    changes: TrialChanges,
-    execution: Execution,
-    display: Display,
-    metric: Annotated[
-        str | None, typer.Option(help="What decides which is best, such as psnr: a metric, or a word that is printed.")
-    ] = None,
-    goal: Annotated[Literal["min", "max"] | None, typer.Option(help="Whether less or more of it is better.")] = None,
-    by: Annotated[
-        str | None,
-        typer.Option(
-            metavar="AGENT",
-            help="Agent that spends the budget; default: sequential_halving, and tpe for a command.",
-        ),
-    ] = None,
-    out: NewRun = None,
-    batch: Batch = None,
-    plugin: Plugins = [],
-) -> None:
-    """Find the best settings of any command or function, or the best trial of a neural experiment, on a budget.
-
-    A command has places for its settings, such as {lr}, and one for {seed} if it takes one. The last number that it
-    prints counts, or the one after --metric; of a function, what it returns. --workers says how many tries run at once.
-
-    Example: bandits tune 'python train.py --lr {lr}' --sweep lr=0.0001..0.1 --goal min --budget 60
-
-    Example: bandits tune guided.py --sweep 'guided.weight=[1,2,4,8]' --metric sharpness --budget 100
-    """
-    if "{" in experiment or ".py:" in experiment:  # a command, or a function in a file
-        from .search import tune_command
-
-        tune_command(experiment, metric, goal, budget, by or "tpe", changes, execution.workers or 1, out, display)
-        return
-    from ..neural.experiment import NeuralExperiment
-    from ..runs.tuning import tune as tune_trials
-    from .requests import find_experiment, load_plugins, read_agents, with_changes
-
-    load_plugins(plugin)
-    settings = execution.settings()
-    declared, remarks = with_changes(find_experiment(experiment), Changes(**vars(changes)), settings)
-    if not isinstance(declared, NeuralExperiment):
-        raise BadParameter(f"'{declared.name}' is no neural experiment: for agents, run it with --until-separated")
-    for line in remarks:
-        remark(line)
-    if metric is None or goal is not None:
-        raise BadParameter("of an experiment, name the --metric; the class of its trials says what is better")
-    players = read_agents(by or "sequential_halving", "--by")
-    if len(players) != 1:
-        raise BadParameter(f"--by takes one agent, got '{by}'")
-    found = tune_trials(declared, metric, budget, players[0], out, settings, progress(declared, display), batch)
-    spent = {trial.label: n for trial, n in zip(declared.cells(), found.spent, strict=True)}
-    best = None if found.best is None else found.best.label
-    if best is not None and not display.as_json:
-        say(f"The best trial is {best}, with {spent[best]:,} of {sum(found.spent):,} replications.")
-    remedy = f"the same command, with --out {shlex.quote(found.run.place)}"
-    more = {"best": best, "spent": spent}
-    conclude(found.run, report=display.report, as_json=display.as_json, remedy=remedy, more=more)
-
-
-def progress(declared: Declaration, display: Display) -> Callable[[], Progress]:
-    """What makes a new display of progress on stderr."""
-    from ..scheduler.progress import make_progress
-
-    return lambda: make_progress(declared.horizon, quiet=display.quiet)
-
-
-@grouped
 def verify(
-    place: RunPlace,
+    folder: RunPath,
     moved: Moved,
-    sample: Annotated[int, typer.Option(min=1, help="How many replications per cell to replay.")] = 3,
+    sample: Annotated[int, Option(min=1, help="How many replications per cell to replay.")] = 3,
     device: Device = "auto",
     plugin: Plugins = [],
     as_json: AsJson = False,
@@ -287,16 +232,14 @@ def verify(
 
     Example: bandits verify results/quickstart-20260101T000000Z --sample 10
     """
-    from dataclasses import asdict
-
     from ..runs import verify as verify_run
-    from .requests import load_plugins
     from .tables import print_finding
 
-    load_plugins(plugin)
     report = (lambda finding: None) if as_json else print_finding
-    findings = verify_run(place, sample, report, Execution(backend="serial", device=device).settings(), **moved.given())
+    findings = verify_run(
+        folder, sample, report, Execution(backend="serial", device=device).settings(), **moved.paths()
+    )
     if as_json:
-        hand_over(json.dumps([asdict(f) | {"ok": f.ok} for f in findings]))
+        print_json([asdict(finding) | {"ok": finding.ok} for finding in findings])
     if not all(finding.ok for finding in findings):
-        raise typer.Exit(1)
+        raise Exit(1)

@@ -1,22 +1,20 @@
-"""Numbers as people type them: ``10,000`` rounds, ``1e6`` visitors, an accepted error of ``5%``.
+"""Numbers as people type them: ``10,000`` rounds, ``1e6`` visitors, an accepted error of ``5%``, a matrix.
 
-Typer alone would read ``--visitors 2.000``, which is two thousand in half of Europe, as 2. Errors are no `ValueError`,
-which typer would put into words of its own.
+Typer alone would read ``--visitors 2.000``, which is two thousand in half of Europe, as 2. Parsers that typer calls
+raise no `ValueError`, which it would put into words of its own.
 """
 
 from __future__ import annotations
 
-import inspect
+import math
+import os
 import re
 from collections.abc import Callable
-from copy import copy
-from typing import Annotated, Any, get_args, get_origin
-
-from typer.models import OptionInfo
+from typing import Any, cast
 
 from ..errors import BadParameter, UsageError
 
-__all__ = ["read_rates", "share", "whole_number", "with_whole_numbers"]
+__all__ = ["read_means", "read_rates", "read_sigma", "share", "whole_number"]
 
 PLAIN = re.compile(r"[+-]?(\d+|\d{1,3}([,_ ]\d{3})+)")
 POWER = re.compile(r"(\d+)(?:\.(\d+))?[eE]\+?(\d{1,2})")
@@ -31,8 +29,8 @@ def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
     word = str(text).strip()
     if PLAIN.fullmatch(word):
         value = int(re.sub("[,_ ]", "", word))
-    elif (found := POWER.fullmatch(word)) and len(found[2] or "") <= int(found[3]):
-        value = int(found[1] + (found[2] or "").ljust(int(found[3]), "0"))
+    elif (power := POWER.fullmatch(word)) and len(power[2] or "") <= int(power[3]):
+        value = int(power[1] + (power[2] or "").ljust(int(power[3]), "0"))
     else:
         digits = re.sub(r"(?<=\d)\.(?=\d{3}(\D|$))", "", word)  # of 2.000
         remedy = f"; write {digits}" if digits != word and digits.isdigit() else ""
@@ -43,7 +41,7 @@ def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
 
 
 def share(option: str) -> Callable[[Any], float]:
-    """What reads a share from ``5%`` or ``0.05``, for that option."""
+    """A parser for that option, which reads a share from ``5%`` or ``0.05``."""
 
     def number(text: Any) -> float:
         word = str(text).strip()
@@ -56,11 +54,7 @@ def share(option: str) -> Callable[[Any], float]:
 
 
 def read_rates(text: str) -> tuple[float, ...]:
-    """Rates from ``3%,3.3%`` or ``0.03,0.033``, or with decimal commas from ``3%;3,3%``.
-
-    Raises:
-        UsageError: An entry is not a rate.
-    """
+    """Rates from ``3%,3.3%`` or ``0.03,0.033``, or with decimal commas from ``3%;3,3%``."""
     words = text.replace(",", ".").split(";") if ";" in text else text.split(",")
     return tuple(_rate(word.strip()) for word in words)
 
@@ -72,29 +66,64 @@ def _rate(word: str) -> float:
     return value
 
 
-def with_whole_numbers(command: Callable[..., None]) -> Callable[..., None]:
-    """Let `whole_number` read every option of a command that is one."""
-    signature = inspect.signature(command, eval_str=True)
-    shown = [one.replace(annotation=_read_whole(one)) for one in signature.parameters.values()]
-
-    def call(**given: Any) -> None:
-        command(**given)
-
-    call.__name__, call.__doc__, call.__module__ = command.__name__, command.__doc__, command.__module__
-    call.__signature__ = signature.replace(parameters=shown)  # type: ignore[attr-defined]  # what `inspect.signature` returns
-    call.__annotations__ = {one.name: one.annotation for one in shown}
-    return call
+def read_means(text: str) -> list[float]:
+    """Means from ``0.9,0.7``, or from a CSV or Parquet file with one row or one column."""
+    rows = _read_rows("--means", text)
+    if len(rows) > 1 and any(len(row) > 1 for row in rows):
+        raise BadParameter(f"--means {text}: {len(rows)} rows, expected one row or one column of numbers")
+    means = [value for row in rows for value in row]
+    if None in means:
+        raise BadParameter(f"--means {text}: number {means.index(None) + 1} is empty, expected a number for each arm")
+    return cast(list[float], means)
 
 
-def _read_whole(parameter: inspect.Parameter) -> Any:
-    kind, *about = get_args(parameter.annotation) if get_origin(parameter.annotation) is Annotated else [None]
-    if int not in (kind, *get_args(kind)) or not about or not isinstance(about[0], OptionInfo):
-        return parameter.annotation
-    option = copy(about[0])
-    name, least = "--" + parameter.name.strip("_").replace("_", "-"), option.min
+def read_sigma(text: str, n_arms: int) -> list[list[float]]:
+    """Standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV or Parquet file.
 
-    def integer(text: Any) -> int:  # typer wants a function with a name
-        return whole_number(text, option=name, least=least)
+    One number, or K of them in one row, are the arms' own noise where nothing else is seen. An empty cell of a file is
+    infinite.
+    """
+    rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text)]
+    if len(rows) == 1 and len(rows[0]) in (1, n_arms):
+        own = rows[0] * n_arms if len(rows[0]) == 1 else rows[0]
+        return [[sd if seen == arm else math.inf for seen in range(n_arms)] for arm, sd in enumerate(own)]
+    for i, row in enumerate(rows, start=1):
+        if len(row) != n_arms or len(rows) != n_arms:
+            raise BadParameter(
+                f"--sigma: row {i} of {len(rows)} has {len(row)} entries, expected {n_arms} rows of {n_arms}, as "
+                f"there are {n_arms} means; one number, or one row of {n_arms}, stands for a diagonal"
+            )
+    return rows
 
-    option.parser, option.metavar, option.min = integer, option.metavar or "N", None
-    return Annotated[kind, option]
+
+def _read_rows(option: str, text: str) -> list[list[float | None]]:
+    """Rows from a file, None for an empty cell, or from the text itself: numbers are never taken for a file's name."""
+    from ..tables.number_files import ENDINGS, read_numbers
+
+    try:
+        if not text.lower().endswith(ENDINGS) and "/" not in text:
+            try:
+                return _rows_in(text)
+            except ValueError:
+                if not os.path.isfile(text):  # noqa: PTH113 - Path raises where the text is too long for a name
+                    raise
+        return read_numbers(text)
+    except ValueError as error:
+        raise BadParameter(f"{option}: {error}") from error
+
+
+def _rows_in(text: str) -> list[list[float | None]]:
+    rows = [line.split(",") for line in text.split(";") if line.strip()]
+    if not rows:
+        raise ValueError(f"no numbers in '{text}'; expected some, such as 0.9,0.7")
+    return [[_entry(word, r, c) for c, word in enumerate(row, 1)] for r, row in enumerate(rows, 1)]
+
+
+def _entry(word: str, row: int, column: int) -> float:
+    try:
+        return float(word)
+    except ValueError:
+        raise ValueError(
+            f"'{word.strip()}' in row {row}, column {column} is not a number; "
+            "numbers are separated by ',', rows by ';', and inf means that nothing is seen"
+        ) from None

@@ -9,15 +9,15 @@ from typing import Any
 
 from ..statistics.groups import Group, difference, interval
 from .pages import page_of, page_words
-from .words import Unit, longer, p_text, some
+from .phrases import Unit, longer, p_text, some
 
-__all__ = ["ArmAnswer", "called", "compare_arms"]
+__all__ = ["ArmComparison", "called", "compare_arms"]
 
 POWER = 0.84  # with which a longer log would show a difference: the normal quantile of 80 %
 
 
 @dataclass(frozen=True)
-class ArmAnswer:
+class ArmComparison:
     """How the arms did.
 
     Attributes:
@@ -43,7 +43,7 @@ class ArmAnswer:
         return self.page or self.rows[0]
 
 
-def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmAnswer:
+def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmComparison:
     """Compare the arms of a log.
 
     Args:
@@ -72,7 +72,7 @@ def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmAnswer:
     decided = len(worse) == len(rows) - len(best)
     if "by_place" in about:
         words = page_words(about, rows, worse, level)
-        return ArmAnswer(tuple(rows), decided, bool(worse), words, page_of(rows[: len(best)]))
+        return ArmComparison(tuple(rows), decided, bool(worse), words, page_of(rows[: len(best)]))
     unit = Unit(about["clicks"] is not None)
     if decided:
         words = _winner(rows, unit, 1000 * about["mean"])
@@ -80,7 +80,7 @@ def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmAnswer:
         words = _open(rows, worse, unit)
         if len(rows) == 2:
             words += longer(_times(groups[0], groups[1], level), rows[0]["arm"])
-    return ArmAnswer(tuple(rows), decided, bool(worse), words)
+    return ArmComparison(tuple(rows), decided, bool(worse), words)
 
 
 def called(arm: str, column: str) -> str:

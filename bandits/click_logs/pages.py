@@ -8,7 +8,7 @@ from typing import Any
 
 from ..statistics.groups import Group, difference
 from ..text.wording import listed
-from .words import Unit, p_text, some
+from .phrases import Unit, p_text, some
 
 __all__ = ["page_of", "page_words"]
 

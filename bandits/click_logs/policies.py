@@ -15,7 +15,7 @@ from scipy.special import ndtri
 from ..results.log import Log
 from ..text.wording import listed
 from .arms import POWER
-from .words import Unit, longer
+from .phrases import Unit, longer
 
 if TYPE_CHECKING:
     from ..results.cells import CellFacts

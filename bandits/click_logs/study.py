@@ -14,9 +14,9 @@ from ..runs.in_process import play_here
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, environment
 from ..tables.logs import frame_of_feedback
-from .answer import LEAST_ROUNDS, ClickAnswer
-from .arms import ArmAnswer, compare_arms
+from .arms import ArmComparison, compare_arms
 from .policies import REPLAY, SIMULATOR, rate_policies
+from .result import LEAST_ROUNDS, ClickResult
 
 __all__ = ["ClickStudy", "clicks"]
 
@@ -64,7 +64,7 @@ def clicks(
     replications: int = 20,
     seed: int = 0,
     decimal: str | None = None,
-) -> ClickAnswer:
+) -> ClickResult:
     """Ask a log of clicks how each arm did, and which policy would have done better still.
 
     ``print(clicks("visits.csv", action="page", reward="bought", propensity="equal"))`` gives the answer in words.
@@ -91,7 +91,7 @@ def clicks(
     study = ClickStudy(
         data, columns, features=features, agents=agents, visitors=visitors, replications=replications, seed=seed
     )
-    return study.answer(None if study.experiment is None else play_here(study.experiment))
+    return study.result(None if study.experiment is None else play_here(study.experiment))
 
 
 class ClickStudy:
@@ -149,7 +149,7 @@ class ClickStudy:
         self._agents, self._visitors = agents, visitors or min(MOST_VISITORS, rounds)
 
     @cached_property
-    def arms(self) -> ArmAnswer:
+    def arms(self) -> ArmComparison:
         """How the arms did, which needs no policy."""
         return compare_arms(self.about)
 
@@ -181,14 +181,14 @@ class ClickStudy:
             summary="Which policy would have done best on this log of clicks?",
         )
 
-    def answer(self, played: Log | None) -> ClickAnswer:
+    def result(self, played: Log | None) -> ClickResult:
         """What the log says, with the log of the experiment."""
         policies, pairs = [], []
         if played is not None:
             policies = rate_policies(played, self.about)
             cells = played.select(None, [REPLAY])
             pairs = [one.as_row() for one in cells.comparisons()] if len(cells.cells) > 1 else []
-        return ClickAnswer(
+        return ClickResult(
             data=self.data,
             log=self.about,
             arms=self.arms,

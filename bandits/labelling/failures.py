@@ -16,11 +16,12 @@ from ..errors import BadParameter
 from ..numerics.streams import Streams
 from ..protocol import IntArray, Problem
 from ..simulation.specs import agent
+from ..text.tables import Parts, TextTable
 from ..text.wording import count, listed, shortened
 from .answers import Answers, read_answers
 from .patterns import groups_of, links_between, most_by_chance, typical
 
-__all__ = ["FailureAnswer", "Kind", "failures"]
+__all__ = ["FailureResult", "Kind", "failures"]
 
 NEIGHBOURS = 10
 
@@ -45,7 +46,7 @@ class Kind:
 
 
 @dataclass(frozen=True)
-class FailureAnswer:
+class FailureResult:
     """What `failures` found. ``print`` it for the words.
 
     Attributes:
@@ -84,19 +85,16 @@ class FailureAnswer:
             lines.append(f"Check next: rows {listed([str(row) for row in self.next], 'and')}.")
         return lines if self.note is None else [*lines, self.note]
 
-    def table(self) -> tuple[list[str], list[list[str]]]:
-        """Heads and rows."""
-        heads, shown = ["errors", "of checked\nanswers there", "typical rows"], [*map(self._row, self.kinds)]
-        for place, name in ((1, "mostly"), (0, "such as")):
-            values = [(kind.text, kind.mistake)[place] for kind in self.kinds]
+    def parts(self) -> Parts:
+        """The title, a table of the kinds, and the remarks."""
+        heads = ["errors", "of checked\nanswers there", "typical rows"]
+        rows = [[f"{kind.errors:,}", f"{kind.checked:,}", ", ".join(map(str, kind.rows))] for kind in self.kinds]
+        mistakes, texts = [kind.mistake for kind in self.kinds], [kind.text for kind in self.kinds]
+        for head, values in (("mostly", mistakes), ("such as", texts)):
             if any(value is not None for value in values):
-                heads.append(name)
-                shown = [[*row, shortened(value or "", 60)] for row, value in zip(shown, values, strict=True)]
-        return heads, shown
-
-    @staticmethod
-    def _row(kind: Kind) -> list[str]:
-        return [f"{kind.errors:,}", f"{kind.checked:,}", ", ".join(map(str, kind.rows))]
+                heads.append(head)
+                rows = [[*row, shortened(value or "", 60)] for row, value in zip(rows, values, strict=True)]
+        return [self.title, *([TextTable("", heads, rows, right=(0, 1))] if rows else []), *self.remarks]
 
     def as_json(self) -> dict[str, Any]:
         """All of it as plain data."""
@@ -120,7 +118,7 @@ def failures(
     features: Sequence[str] | None = None,
     next: int = 25,
     decimal: str | None = None,
-) -> FailureAnswer:
+) -> FailureResult:
     """Say which kind of input a classifier gets wrong, and which answers to check next.
 
     Args:
@@ -142,7 +140,7 @@ def failures(
     except ValueError as error:
         raise BadParameter(str(error)) from error
     checked = np.flatnonzero(read.checked)
-    return FailureAnswer(
+    return FailureResult(
         answers=len(read.wrong),
         checked=checked.size,
         errors=int(np.nansum(read.wrong)),

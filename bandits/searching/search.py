@@ -24,12 +24,13 @@ from ..errors import BadParameter, RunFolderError, in_one_line
 from ..numerics.streams import Streams
 from ..protocol import Feedback, Problem
 from ..simulation.specs import Spec, agent
+from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
 from .ranges import Range, ranges_of
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["Found", "Try", "luck", "search"]
+__all__ = ["SearchResult", "Try", "goal_of", "luck", "search"]
 
 FIRST = 5  # tries that may all fail before the search gives up
 AGAIN = 2**31  # seeds from here on are for trying the winner again
@@ -52,9 +53,14 @@ class Try:
     seconds: float
     error: str = ""
 
+    @property
+    def label(self) -> str:
+        """The settings in a line: ``lr=0.01, depth=4``."""
+        return ", ".join(f"{name}={value}" for name, value in self.settings.items())
+
 
 @dataclass(frozen=True)
-class Found:
+class SearchResult:
     """What `search` returns. ``print`` it for the answer in words.
 
     Attributes:
@@ -80,8 +86,7 @@ class Found:
     def __str__(self) -> str:
         if self.best is None:
             return f"All {len(self.tries)} tries failed: {self.tries[-1].error}"
-        settings = ", ".join(f"{name}={value}" for name, value in self.best.settings.items())
-        said = f"Best of {len(self.tries)} tries: {settings}, with {self.best.value:.6g}."
+        said = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}."
         if (n := len(self.again)) > 1:
             half = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
             said += (
@@ -95,6 +100,15 @@ class Found:
                 "chose nothing."
             )
         return said
+
+
+def goal_of(metric: str | None) -> Literal["min", "max"]:
+    """Whether less or more of a well-known metric is better."""
+    if metric in SMALLER_IS_BETTER | {"loss", "error", "rmse", "mse", "mae"}:
+        return "min"
+    if metric in LARGER_IS_BETTER | {"auc", "f1", "score"}:
+        return "max"
+    raise BadParameter("nobody says whether more or less is better: add --goal min or --goal max")
 
 
 def luck(n: int) -> float:
@@ -116,7 +130,7 @@ def search(
     seed: int = 0,
     out: str | Path | None = None,
     tell: Callable[[int, Try], None] = lambda number, one: None,
-) -> Found:
+) -> SearchResult:
     """Look for the settings with which a function is best.
 
         search(train, {"lr": (1e-4, 0.1), "depth": (2, 8), "optimiser": ["adam", "sgd"]}, tries=60)
@@ -174,7 +188,7 @@ def search(
             if best is None or not seeded
             else list(pool.map(play, [best.settings] * repeats, range(AGAIN + seed, AGAIN + seed + repeats)))
         )
-    return Found(found, best, [one.value for one in again if not one.error], goal)
+    return SearchResult(found, best, [one.value for one in again if not one.error], goal)
 
 
 def _takes_seed(function: Callable[..., float]) -> bool:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
-__all__ = ["split", "tell_apart", "wrapped"]
+__all__ = ["names_in", "split", "tell_apart", "wrapped"]
 
 
 def split(text: str) -> list[str]:
@@ -18,6 +18,17 @@ def split(text: str) -> list[str]:
         else:
             found[-1] += letter
     return [part.strip() for part in found]
+
+
+def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[str]:
+    """Names that commas separate. Commas in brackets separate nothing, nor do those in one of these titles."""
+    names = []
+    for parts in map(split, lists):
+        while parts:
+            length = next((n for n in range(len(parts), 1, -1) if ", ".join(parts[:n]) in titles), 1)
+            names.append(", ".join(parts[:length]))
+            del parts[:length]
+    return names
 
 
 def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -12,11 +12,13 @@ if TYPE_CHECKING:
 __all__ = [
     "CROSSED_NOTE",
     "count_text",
+    "for_json",
     "interval",
     "interval_note",
     "number",
     "p_value",
     "percent",
+    "rate_text",
     "whole",
     "with_error",
 ]
@@ -94,6 +96,20 @@ def percent(share: float) -> str:
     if share < 0.001:
         return "< 0.1 %"
     return "> 99.9 %" if share > 0.999 else f"{100 * share:.1f} %"
+
+
+def rate_text(rate: float) -> str:
+    """A click or conversion rate as it would be typed: 3.3 %."""
+    return f"{100 * rate:.4g} %"
+
+
+def for_json(value: Any) -> Any:
+    """The same data with None for NaN and infinities, which JSON lacks, and lists for tuples."""
+    if isinstance(value, dict):
+        return {name: for_json(entry) for name, entry in value.items()}
+    if isinstance(value, tuple | list):
+        return [for_json(entry) for entry in value]
+    return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
 def _rounded(n: float) -> str:

@@ -6,15 +6,17 @@ them can steer the terminal, fake a line or fill the screen.
 
 from __future__ import annotations
 
+import json
 import sys
 from typing import IO, TYPE_CHECKING
 
+from .numbers import for_json
 from .wording import one_line
 
 if TYPE_CHECKING:
     from rich.text import Text
 
-__all__ = ["hand_over", "remark", "rich_line", "say"]
+__all__ = ["hand_over", "print_json", "remark", "rich_line", "say"]
 
 
 def say(text: object, stream: IO[str] | None = None) -> None:
@@ -28,12 +30,17 @@ def remark(text: object) -> None:
 
 
 def hand_over(text: str) -> None:
-    """Print text for programs to stdout as it is: JSON, CSV or LaTeX, made safe by what wrote it."""
+    """Print text for programs to stdout as it is, such as CSV or LaTeX, made safe by what wrote it."""
     print(text, end="" if text.endswith("\n") else "\n")
 
 
+def print_json(data: object) -> None:
+    """Print one line of JSON that every parser reads: null stands for what is no finite number."""
+    hand_over(json.dumps(for_json(data)))
+
+
 def rich_line(text: str, style: str = "") -> Text:
-    """The same for tables and bars of rich: one line, in which it reads no markup."""
+    """One safe line for tables and bars of rich, in which it reads no markup."""
     from rich.text import Text
 
     return Text(one_line(text), style=style)

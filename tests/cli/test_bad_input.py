@@ -9,17 +9,17 @@ import pandas as pd
 import pytest
 
 from bandits import Problem, Streams, agent, register_agent
-from bandits.cli.requests import choose_agents, choose_trials, find_experiment
 from bandits.errors import BadParameter
 
 SMALL = ("--horizon", 40, "--replications", 6, "--backend", "serial", "--quiet")
 
 WRONG = {
-    "an agent in capitals": (["run", "quickstart", "--only", "UCB1"], "no agent 'UCB1'. Did you mean 'ucb1'?"),
+    "an agent in capitals": (["run", "quickstart", "--agents", "UCB1"], "no agent 'UCB1'. Did you mean 'ucb1'?"),
     "unknown experiment": (["run", "quikstart"], "Did you mean 'quickstart'?"),
-    "unknown agent": (["run", "quickstart", "--agent", "ubc1"], "Did you mean 'ucb1'?"),
-    "half an agent": (["run", "quickstart", "--agent", "ucb1(c="], "such as moss or 'ucb1(c=1.0)', got 'ucb1(c='"),
-    "unknown agent to keep": (["run", "quickstart", "--only", "ucb2"], "Did you mean 'ucb1'?"),
+    "unknown agent": (["run", "quickstart", "--agents", "+ubc1"], "Did you mean 'ucb1'?"),
+    "half an agent": (["run", "quickstart", "--agents", "ucb1(c="], "such as moss or 'ucb1(c=1.0)', got 'ucb1(c='"),
+    "unknown agent to keep": (["run", "quickstart", "--agents", "ucb2"], "Did you mean 'ucb1'?"),
+    "unknown parameter of an agent": (["run", "quickstart", "--agents", "ucb1(cc=1)"], "Did you mean 'c'?"),
     "unknown parameter": (["run", "quickstart", "--set", "ucb1.cc=2"], "Did you mean 'c'?"),
     "parameter of nobody": (["run", "quickstart", "--set", "ucb2.c=2"], "Did you mean 'ucb1'?"),
     "not an assignment": (["run", "quickstart", "--set", "ucb1.c"], "NAME.PARAM=VALUE"),
@@ -338,25 +338,6 @@ def test_an_environment_whose_bound_raises_is_named(bandits, tmp_path):
     assert done.code == 2
     said = "error: environment broken_bound: bound() raised KeyError: 'table' (broken_bound.py:13, in bound)"
     assert done.err.strip() == said
-
-
-def test_an_agent_that_was_added_plays_whatever_only_names():
-    chosen = choose_agents(find_experiment("quickstart"), ["moss"], ["ucb1"])
-    assert [one.name for one in chosen.agents] == ["ucb1", "moss"]
-
-
-def test_only_takes_parameters_too():
-    study = find_experiment("attention_regression")
-    chosen = choose_trials(study, ["attention_regression(method=gpt2, data=linear)"])
-    assert [one.given for one in chosen.trials] == [{"method": "gpt2", "data": "linear"}]
-    assert len(choose_trials(study, ["attention_regression(method=gpt2)"]).trials) == 3
-    assert choose_trials(study, ["gpt2(data=linear)"]).trials == chosen.trials, "methods go by the name in the table"
-    some = choose_trials(find_experiment("unlearning"), ["minnorm_og(width=300)"]).trials
-    assert [one.name for one in some] == ["unlearning_poison"], "other trials of this method have no width, or another"
-    with pytest.raises(BadParameter, match="has no method = gpt3 here, but softmax, linear"):
-        choose_trials(study, ["attention_regression(method=gpt3)"])
-    with pytest.raises(BadParameter, match="has no parameter 'methods'"):
-        choose_trials(study, ["attention_regression(methods=gpt2)"])
 
 
 def test_a_constructor_of_another_form_is_told_its_own():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from bandits.cli.choose import Situation, verdict
+from bandits.choosing import Situation, verdict
 
 SMALL = ("--visitors", 300, "--replications", 40, "--backend", "serial", "--quiet")
 

@@ -11,11 +11,6 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from bandits import agent
-from bandits.cli.bound import print_bound
-from bandits.cli.requests import choose_agents
-from bandits.registry import lookup
-
 SMALL = ("--horizon", 80, "--replications", 12, "--backend", "serial")
 
 
@@ -60,7 +55,7 @@ def test_run_show_plot_report_verify_and_resume_work_on_one_run(bandits, tmp_pat
 
 
 def test_the_log_is_read_with_pandas_and_duckdb_as_the_readme_says(bandits, tmp_path):
-    bandits("run", "quickstart", *SMALL, "--out", "r", "--only", "ucb1")
+    bandits("run", "quickstart", *SMALL, "--out", "r", "--agents", "ucb1")
     log = pd.read_parquet("r/log")
     final = log[log["t"] == 80].groupby("cell", observed=True)["regret"].mean()
     shown = {row["cell"]: row["regret"] for row in bandits("show", "r", "--json").json}
@@ -79,7 +74,7 @@ def test_the_log_is_read_with_pandas_and_duckdb_as_the_readme_says(bandits, tmp_
 
 
 def test_resume_continues_to_more_replications(bandits, tmp_path):
-    bandits("run", "quickstart", *SMALL, "--out", "r", "--only", "ucb1")
+    bandits("run", "quickstart", *SMALL, "--out", "r", "--agents", "ucb1")
     before = sorted(path.name for path in tmp_path.glob("r/log/*/*.parquet"))
     assert bandits("resume", "r", "--replications", 30).code == 0
     assert {row["replications"] for row in bandits("show", "r", "--json").json} == {30}
@@ -101,7 +96,7 @@ def test_options_reach_the_declaration(bandits):
         40,
         "--pulls",
     )
-    ran = bandits("run", "quickstart", *SMALL, "--only", "ucb1", *options, "--out", "r")
+    ran = bandits("run", "quickstart", *SMALL, "--agents", "ucb1", *options, "--out", "r")
     assert ran.code == 0, ran.err
     facts = json.loads(Path("r/run.json").read_text())
     assert facts["experiment"]["seed"] == 5
@@ -152,7 +147,7 @@ def test_an_experiment_file_runs_by_its_path_and_as_a_script(bandits, plugin):
 
 
 def test_the_smoke_size_is_small(bandits):
-    assert bandits("run", "quickstart", "--smoke", "--only", "ucb1", "--quiet", "--out", "r").code == 0
+    assert bandits("run", "quickstart", "--smoke", "--agents", "ucb1", "--quiet", "--out", "r").code == 0
     assert json.loads(Path("r/run.json").read_text())["experiment"]["horizon"] == 500
 
 
@@ -181,12 +176,6 @@ EXPERIMENT = Experiment(
     Path("noise.csv").unlink()
     assert bandits("resume", "r", "--replications", 6, "--quiet", "--backend", "pool", "--workers", 1).code == 0
     assert "6 replications, every bit" in bandits("verify", "r", "--sample", 6).out
-
-
-def test_an_agent_is_added_with_parameters_as_tables_show_them():
-    quick = lookup("experiment", "quickstart").target
-    added = choose_agents(quick, ["dmed", "ucb1(c=1, tie=random)"], [])
-    assert added.agents == (*quick.agents, agent("dmed"), agent("ucb1", c=1, tie="random"))
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="pipes end otherwise there")
@@ -224,22 +213,19 @@ def test_nobody_has_to_listen():
 def test_the_home_folder_is_found_where_the_shell_left_its_sign(bandits, tmp_path, monkeypatch):
     """As bash does in --out=~/run; a folder called ~ is a trap for whoever removes it."""
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
-    assert bandits("run", "quickstart", *SMALL, "--only", "ucb1", "--quiet", "--out=~/r").code == 0
+    assert bandits("run", "quickstart", *SMALL, "--agents", "ucb1", "--quiet", "--out=~/r").code == 0
     assert (tmp_path / "home" / "r" / "run.json").is_file()
     assert bandits("export", "~/r", "--out=~/t.csv").code == 0
     assert (tmp_path / "home" / "t.csv").is_file()
     assert not (tmp_path / "~").exists()
 
 
-def test_a_narrow_terminal_breaks_labels_and_no_number(monkeypatch, capsys):
+def test_a_narrow_terminal_breaks_labels_and_no_number(bandits, monkeypatch):
     monkeypatch.setenv("FORCE_COLOR", "1")
     monkeypatch.setenv("COLUMNS", "30")
-    means = [0.123456, 0.2]
-    print_bound(means, {"allocation": [12345.678, 0.0], "dual": [1.0, 2.0], "binding": [0], "status": "optimal",
-                        "kind": "lp", "value": 1.0, "graves_lai": 1.0, "solver": "exact"})  # fmt: skip
-    printed = capsys.readouterr().out
+    printed = bandits("bound", "--means", "0.123456,0.2", "--sigma", 6).out
     assert "0.1235" in printed
-    assert "12,346" in printed or "12,345.7" in printed
+    assert f"{2 * 6**2 / (0.2 - 0.123456) ** 2:,.0f}" in printed
 
 
 def test_a_removed_working_directory_is_said_so(bandits, tmp_path, monkeypatch):

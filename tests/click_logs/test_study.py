@@ -11,8 +11,8 @@ from scipy import stats
 
 from bandits import Streams, agent, clicks, environment, register_agent, registry, simulate
 from bandits.click_logs.arms import compare_arms
+from bandits.click_logs.phrases import Unit
 from bandits.click_logs.policies import conclusions, rate_policies
-from bandits.click_logs.words import Unit
 from bandits.environments.contextual._clicks import ClickLog
 
 

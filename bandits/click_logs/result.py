@@ -6,15 +6,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from ..text.tables import Parts, TextTable
 from ..text.wording import count
-from .arms import ArmAnswer, called
+from .arms import ArmComparison, called
+from .phrases import Unit, p_text
 from .policies import conclusions, doubts
-from .words import Unit, p_text
 
 if TYPE_CHECKING:
     from ..results.log import Log
 
-__all__ = ["LEAST_ROUNDS", "ClickAnswer"]
+__all__ = ["LEAST_ROUNDS", "ClickResult"]
 
 MOST_ARMS = 12  # in a table
 MOST_NAMED = 5  # columns that were left out
@@ -23,7 +24,7 @@ LEAST_ROUNDS = 50  # that policies are played for
 
 
 @dataclass(frozen=True, eq=False)
-class ClickAnswer:
+class ClickResult:
     """What `clicks` found. ``print`` it for the words and tables.
 
     Attributes:
@@ -39,7 +40,7 @@ class ClickAnswer:
 
     data: str
     log: Mapping[str, Any]
-    arms: ArmAnswer
+    arms: ArmComparison
     learning: tuple[Mapping[str, Any], ...] = ()
     pairs: tuple[Mapping[str, Any], ...] = ()
     visitors: int = 0
@@ -133,8 +134,15 @@ class ClickAnswer:
         """What to show, in words: to everybody, and to whom if that is better."""
         return [self.arms.words, *([self.rule] if self.rule else [])]
 
-    def arm_table(self) -> tuple[list[str], list[list[str]]]:
-        """Heads and cells of a table of the arms."""
+    def arm_parts(self) -> Parts:
+        """What to show, and a table of the arms."""
+        return [*self.first, self._arm_table()]
+
+    def policy_parts(self) -> Parts:
+        """Whether policies do better, a table of them, and the remarks."""
+        return [*self.conclusions, *([self._policy_table()] if self.learning else []), *self.remarks]
+
+    def _arm_table(self) -> TextTable:
         unit = self.unit
         body = [
             [
@@ -148,10 +156,10 @@ class ClickAnswer:
         if (more := len(self.arms.rows) - MOST_ARMS) > 0:
             body.append([f"{more} more", "", "", ""])
         where = "at one of the places" if "by_place" in self.log else "shown to everybody"
-        return [where, "visitors", unit.head, "95 % interval"], body
+        return TextTable(self.title, [where, "visitors", unit.head, "95 % interval"], body)
 
-    def policy_table(self) -> tuple[list[str], list[list[str]]]:
-        """Heads and cells of a table of the policies, and of what was shown."""
+    def _policy_table(self) -> TextTable:
+        """The policies, and what was shown."""
         unit, about = self.unit, self.log
         shown, half = 1000 * about["mean"], 1960 * about["mean_error"]
         now = {"policy": "what was shown", "per_1000": shown, "low": shown - half, "high": shown + half}
@@ -166,7 +174,7 @@ class ClickAnswer:
         ]
         heads = ["policy", unit.head, "95 % interval", "in a fitted\nsimulator"]
         width = 4 if any(one["simulator"] is not None for one in self.learning) else 3
-        return heads[:width], [row[:width] for row in body]
+        return TextTable("", heads[:width], [row[:width] for row in body])
 
     def as_json(self) -> dict[str, Any]:
         """The answer as plain data."""
@@ -185,11 +193,11 @@ class ClickAnswer:
         """The words and tables."""
         import pandas as pd
 
-        def text(heads: list[str], body: list[list[str]]) -> str:
-            table = pd.DataFrame(body, columns=[head.replace("\n", " ") for head in heads])
-            return str(table.to_string(index=False))
+        def text(table: TextTable) -> str:
+            frame = pd.DataFrame(table.rows, columns=[head.replace("\n", " ") for head in table.columns])
+            return str(frame.to_string(index=False))
 
-        parts = [*self.first, self.title, "", text(*self.arm_table())]
+        parts = [*self.first, self.title, "", text(self._arm_table())]
         if self.learning:
-            parts += ["", *self.conclusions, "", text(*self.policy_table()), "", *self.remarks]
+            parts += ["", *self.conclusions, "", text(self._policy_table()), "", *self.remarks]
         return "\n".join(parts)

@@ -1,0 +1,111 @@
+"""Agents and trials as ``--agents`` names them: ``moss,ucb1(c=1.0)``, or by their titles in tables."""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Sequence
+from typing import Any
+
+from ..errors import BadParameter, did_you_mean
+from ..neural.experiment import NeuralExperiment
+from ..registry import entries
+from ..simulation.experiment import Experiment
+from ..simulation.specs import Spec, agent, plain
+from ..text.labels import names_in
+
+__all__ = ["choose_agents", "choose_trials", "read_agents"]
+
+
+def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
+    """Registered agents, with the parameters in brackets behind their names."""
+    calls = [_call(name, option) for name in names_in(lists)]
+    return [agent(name, **parameters) for name, parameters in calls]
+
+
+def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
+    """The experiment with the agents that the lists name, its own or other registered ones.
+
+    A list that begins with + adds its agents to what the other lists name, or else to all of the experiment.
+    """
+    additions = _additions(experiment.agents, lists)
+    added = read_agents([text[1:] for text in additions])
+    specs, registered = [*experiment.agents, *added], [entry.name for entry in entries("agent")]
+    chosen = []
+    for name, parameters in _calls(specs, [text for text in lists if text not in additions]):
+        try:
+            chosen += _matching(specs, name, parameters, registered)
+        except BadParameter:
+            if name not in registered:
+                raise
+            specs.append(agent(name, **parameters))
+            chosen.append(specs[-1])
+    return experiment.replace(agents=[spec for spec in specs if spec in chosen + added] if chosen else specs)
+
+
+def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
+    """The experiment with those of its trials that the lists name; with all if there is no list."""
+    specs = experiment.trials
+    if _additions(specs, lists):
+        raise BadParameter("adding with --agents +NAME or --agent does not work with neural experiments")
+    chosen = [spec for name, parameters in _calls(specs, lists) for spec in _matching(specs, name, parameters)]
+    return experiment.replace(trials=[spec for spec in specs if spec in chosen or not lists])
+
+
+def _additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
+    """The lists that begin with +, unless that is part of a title."""
+    return [text for text in lists if text.startswith("+") and all(text != spec.title for spec in specs)]
+
+
+def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
+    """Names with their parameters; a title is a name, whatever commas and brackets it has."""
+    titles = {spec.title for spec in specs}
+    names = [name for text in lists for name in ([text] if text in titles else names_in([text], titles))]
+    return [(name, {}) if name in titles else _call(name, "--agents") for name in names]
+
+
+def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any], others: Sequence[str] = ()) -> list[Spec]:
+    """Those that have this name and these parameters; ``others`` are more names that may have been meant.
+
+    Raises:
+        BadParameter: There is none.
+    """
+    named = [spec for spec in specs if name in {spec.name, *_words(spec)}]
+    if not named:
+        shared = set.intersection(*map(_words, specs))  # a model that all trials use tells none of them apart
+        names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
+        hint = f"{did_you_mean(name, [*names, *others])} It has: {', '.join(names)}"
+        more = ". 'bandits list agents' shows others, and --plugin loads yours" if others else ""
+        raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")
+    for parameter, wanted in parameters.items():
+        own = {key for spec in named for key in spec.parameters}
+        if parameter not in own:
+            raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, own)}")
+        values = [(spec, plain(spec.parameters[parameter])) for spec in named if parameter in spec.parameters]
+        named = [spec for spec, value in values if value == wanted]
+        if not named:
+            known = ", ".join(dict.fromkeys(str(value) for _, value in values))
+            raise BadParameter(f"--agents: '{name}' has no {parameter} = {wanted} here, but {known}")
+    return named
+
+
+def _words(spec: Spec) -> set[str]:
+    """Its title and the parameters in words, by which tables name it: ``lora`` for ``meta_lora(method=lora)``."""
+    return {text for text in (spec.title, *spec.given.values()) if text and isinstance(text, str)}
+
+
+def _call(text: str, option: str) -> tuple[str, dict[str, Any]]:
+    """A name, and the parameters in brackets behind it."""
+    if "(" not in text:
+        return text, {}
+    try:
+        match ast.parse(text, mode="eval").body:
+            case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
+                return name, {str(key.arg): _literal(key.value) for key in keywords}
+        raise ValueError
+    except (SyntaxError, ValueError):
+        raise BadParameter(f"{option}: expected a name such as moss or 'ucb1(c=1.0)', got '{text}'") from None
+
+
+def _literal(value: ast.expr) -> Any:
+    """A number, a list and the like; a word may stand without quotes."""
+    return value.id if isinstance(value, ast.Name) else ast.literal_eval(value)

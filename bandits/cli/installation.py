@@ -1,0 +1,105 @@
+"""Commands about this installation: what it has (``list``), how fast (``bench``) and how sound it is (``doctor``)."""
+
+from __future__ import annotations
+
+from typing import Annotated, get_args
+
+from typer import Argument, Exit, Option
+
+from ..errors import BadParameter
+from ..text.tables import print_table
+from ..text.terminal import print_json
+from .options import AsJson, Device, Plugins
+
+__all__ = ["bench", "doctor", "list_"]
+
+
+def list_(
+    what: Annotated[str, Argument(help="agents, environments, experiments, trials or recipes; default: all.")] = "all",
+    plugin: Plugins = [],
+    as_json: AsJson = False,
+) -> None:
+    """List agents, environments, experiments, trials and recipes.
+
+    Example: bandits list agents
+    """
+    from ..registry import Kind, entries
+
+    kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
+    if what != "all" and what not in kinds:
+        raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all")
+    groups = {
+        group: [{"name": entry.name, "summary": entry.summary, "source": entry.source} for entry in entries(kind)]
+        for group, kind in kinds.items()
+        if what in (group, "all")
+    }
+    if as_json:
+        print_json(groups)
+        return
+    for group, records in groups.items():
+        rows = [list(record.values()) for record in records]
+        print_table(f"{group} ({len(rows)})", ["name", "what it is", "source"], rows, right=())
+
+
+def bench(
+    only: Annotated[list[str], Option("--only", metavar="NAME", help="Measure only this workload.")] = [],
+    replications: Annotated[
+        int | None,
+        Option(min=2, help="Replications in the batch; default: 1000 (neural jobs: 64, or 1024 on a GPU)."),
+    ] = None,
+    horizon: Annotated[int | None, Option(min=16, help="Rounds; default: 10,000.")] = None,
+    repeats: Annotated[int, Option(min=1, help="How often to measure; the median is reported.")] = 5,
+    neural: Annotated[
+        bool,
+        Option("--neural", help="Measure neural jobs: seeds per second in a batch, and one seed at a time."),
+    ] = False,
+    arms: Annotated[
+        bool,
+        Option("--arms", help="Measure agents with 250, 1,000 and 4,000 arms. --only then names an agent."),
+    ] = False,
+    device: Device = "auto",
+    as_json: AsJson = False,
+) -> None:
+    """Measure how fast this machine simulates.
+
+    The table shows nanoseconds per run-step, and the time needed just to draw the random numbers.
+
+    Example: bandits bench --only W1
+    """
+    if neural:
+        if only or arms or horizon is not None:
+            wrong = "--only" if only else "--arms" if arms else "--horizon"
+            raise BadParameter(f"{wrong} does not work with --neural")
+        from .neural_bench import measure_neural, print_neural_bench
+
+        speeds = measure_neural(device=device, replications=replications, repeats=repeats)
+        print_json(speeds) if as_json else print_neural_bench(speeds)
+        return
+    if device != "auto":
+        raise BadParameter("--device works only with --neural")
+    if arms:
+        if replications is not None or horizon is not None:
+            raise BadParameter(f"{'--horizon' if replications is None else '--replications'} does not work with --arms")
+        from .arms_bench import measure_arms, print_arms_bench
+
+        grown = measure_arms(only, repeats=repeats)
+        print_json(grown) if as_json else print_arms_bench(grown)
+        return
+    from .bench import measure, print_bench
+
+    rows = measure(only, replications=replications or 1000, horizon=horizon or 10_000, repeats=repeats)
+    print_json(rows) if as_json else print_bench(rows)
+
+
+def doctor(as_json: AsJson = False) -> None:
+    """Check the installation, and say how to fix problems.
+
+    Example: bandits doctor
+    """
+    from .doctor import examine, print_checks
+    from .neural_doctor import neural_checks
+
+    checks = [*examine(), *neural_checks()]
+    print_json(checks) if as_json else print_checks(checks)
+    if not all(check["ok"] for check in checks if check["required"]):
+        raise Exit(1)

@@ -1,0 +1,34 @@
+"""Flags that scripts may use and the help does not show, translated before a command reads its options."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from typer.core import TyperCommand
+
+__all__ = ["OLD_FLAGS", "Command"]
+
+OLD_FLAGS = {  # command and flag: the flag that the help shows, and what stands before its value
+    ("run", "--only"): ("--agents", ""),
+    ("run", "--agent"): ("--agents", "+"),
+    ("tune", "--only"): ("--agents", ""),
+    ("compare", "--against"): ("--reference", ""),
+    ("choose", "--every"): ("--batch-every", ""),
+}
+
+
+class Command(TyperCommand):
+    """A command that takes `OLD_FLAGS`, too."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Translate ``--old VALUE`` and ``--old=VALUE``, then read all options."""
+        words, translated = iter(args), []
+        for word in words:
+            flag, equals, value = word.partition("=")
+            if (self.name, flag) not in OLD_FLAGS:
+                translated.append(word)
+                continue
+            new, prefix = OLD_FLAGS[str(self.name), flag]
+            typed = value if equals else next(words, None)
+            translated += [new] if typed is None else [new, prefix + typed]
+        return super().parse_args(ctx, translated)

@@ -1,0 +1,82 @@
+"""What commands print when a run has ended: its table, where it lies, and what failed or was left out."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import asdict
+from typing import Any
+
+import typer
+
+from ..errors import NotLogged
+from ..runs import Run
+from ..simulation.cell import LeftOut, left_out_lines
+from ..store.run_folder import RunFolder
+from ..text.terminal import print_json, remark, say
+from .options import Display
+
+__all__ = ["conclude", "say_left_out"]
+
+
+def say_left_out(finished: Run) -> None:
+    """Say why agents are missing in the table, for a user who named them and saw no progress."""
+    for line in left_out_lines([LeftOut(**pair) for pair in RunFolder.open(finished.place).facts()["left_out"]]):
+        remark(line)
+
+
+def conclude(finished: Run, display: Display, remedy: str | None = None, more: Mapping[str, Any] | None = None) -> None:
+    """Print what came out and where it lies; exit 1 if something failed, 130 if it was interrupted.
+
+    Args:
+        finished: The run.
+        display: Whether to write a report, and whether to print JSON.
+        remedy: The command that continues a run that has not ended well; by default, `bandits resume`.
+        more: Further keys of the JSON.
+    """
+    looks = " --until-separated" if "sequential" in RunFolder.open(finished.place).facts() else ""
+    remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{looks}"
+    if finished.interrupted:
+        remark(f"interrupted; finished parts are kept. Continue with: {remedy}")
+    if display.report and not finished.interrupted:
+        from ..report import write_report
+
+        written = write_report(finished.place)
+        if not display.as_json:
+            say(f"report  {written}")
+    if display.as_json:
+        print_json(_facts(finished) | dict(more or {}))
+    elif not finished.interrupted:
+        from ..results.log import Log, load
+        from .neural_compare import print_claim
+        from .tables import print_summary, print_verdicts
+
+        opened = load(finished.place)
+        if not isinstance(opened, Log):
+            with suppress(NotLogged):  # there is nothing to compare
+                print_claim(opened, opened.comparisons())
+        print_summary(opened, opened.summary())
+        if (verdicts := opened.verdicts()) is not None:
+            print_verdicts(verdicts)
+        say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
+        say(f"log     {finished.place}/log/  (Parquet)")
+    if finished.failures:
+        undone = {failure.cell for failure in finished.failures} | {*finished.waiting}
+        cells = undone | {cell.key for cell in finished.cells}
+        complete = f"{len(cells - undone)} of {len(cells)} cells are complete"
+        waiting = f", {len(finished.waiting)} wait for what failed." if finished.waiting else "."
+        remark(f"{len(finished.failures)} task(s) failed; {complete}{waiting} Fix the cause, then run: {remedy}")
+        for failure in finished.failures:
+            remark(f"  {failure}")
+    if finished.interrupted:
+        raise typer.Exit(130)
+    if finished.failures:
+        raise typer.Exit(1)
+
+
+def _facts(finished: Run) -> dict[str, Any]:
+    """The one object that ``bandits run --json`` ends with."""
+    cells = [{"cell": cell.key, **cell.names} for cell in finished.cells]
+    failures = [asdict(failure) | {"message": str(failure)} for failure in finished.failures]
+    return {"run": finished.place, "cells": cells, "failures": failures, "wall_s": round(finished.wall_s, 3)}

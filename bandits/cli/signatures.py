@@ -1,0 +1,51 @@
+"""What typer is shown of a command: groups of options spelled out, and whole numbers read as people type them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from copy import copy
+from dataclasses import fields, is_dataclass
+from inspect import Parameter, Signature, signature
+from typing import Annotated, Any, get_args, get_type_hints
+
+from typer.models import OptionInfo
+
+from .typed_numbers import whole_number
+
+__all__ = ["for_typer"]
+
+
+def for_typer(command: Callable[..., None]) -> Callable[..., None]:
+    """The same command with an option for each field of the dataclasses among its parameters."""
+    groups: dict[str, Any] = {}
+    options: list[Parameter] = []
+    for name, parameter in signature(command, eval_str=True).parameters.items():
+        if is_dataclass(group := parameter.annotation):
+            groups[name], types = group, get_type_hints(group, include_extras=True)
+            options += [_option(field, types[field], default) for field, default in vars(groups[name]()).items()]
+        else:
+            options.append(_option(name, parameter.annotation, parameter.default))
+
+    def call(**values: Any) -> None:
+        for name, group in groups.items():
+            values[name] = group(**{field.name: values.pop(field.name) for field in fields(group)})
+        command(**values)
+
+    call.__doc__ = command.__doc__
+    call.__signature__ = Signature(options)  # type: ignore[attr-defined]  # what `inspect.signature` returns
+    call.__annotations__ = {option.name: option.annotation for option in options}
+    return call
+
+
+def _option(name: str, annotation: Any, default: Any) -> Parameter:
+    """A parameter of the form ``name: Annotated[kind, typer.Option(...)]``; `whole_number` reads it if it is an int."""
+    kind, option = get_args(annotation)
+    if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):
+        flag, least, option = "--" + name.strip("_").replace("_", "-"), option.min, copy(option)
+
+        def integer(text: Any) -> int:  # typer wants a function with a name
+            return whole_number(text, option=flag, least=least)
+
+        option.parser, option.metavar, option.min = integer, option.metavar or "N", None
+        annotation = Annotated[kind, option]
+    return Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=annotation)

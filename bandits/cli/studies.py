@@ -1,0 +1,319 @@
+"""Commands that put one question to a study: ``abtest``, ``choose``, ``clicks``, ``bound``, ``failures``, ``predict``.
+
+The studies lie below `cli`. Each gives its result as plain data for ``--json``, and as lines and tables for people.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Any, Literal
+
+from typer import Argument, Option
+
+from ..errors import BadParameter, RunFolderError
+from ..text.tables import Parts, print_parts
+from ..text.terminal import print_json, remark, say
+from ..text.wording import count
+from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
+from .typed_numbers import read_means, read_rates, read_sigma, share
+
+if TYPE_CHECKING:
+    from ..results.log import Log
+    from ..simulation.experiment import Experiment
+    from ..simulation.specs import Spec
+
+__all__ = ["abtest", "bound", "choose", "clicks", "failures", "predict"]
+
+Decimal = Annotated[
+    Literal[",", "."] | None,
+    Option(help="Decimal mark of the table: , or . Needed only if a number such as 1,250 may mean two things."),
+]
+Features = Annotated[
+    str | None,
+    Option(metavar="COLUMN,...", help="Numbers that describe a row. Default: all other columns of numbers."),
+]
+
+
+@dataclass(frozen=True)
+class Playing:
+    """Options of the studies that play agents, and keep the run."""
+
+    agents: Annotated[
+        list[str], Option(metavar="NAME,...", help="Try these agents, from 'bandits list agents'; default: usual ones.")
+    ] = field(default_factory=list)
+    seed: Seed = 0
+    plugin: Plugins = field(default_factory=list)
+    backend: Backend = "auto"
+    workers: Workers = None
+    out: NewRun = None
+    quiet: Quiet = False
+    as_json: AsJson = False
+
+    def specs(self) -> list[Spec] | None:
+        """The agents that were named, or None."""
+        from .agent_names import read_agents
+
+        return read_agents([text for text in self.agents if text]) or None
+
+    def play(self, experiment: Experiment) -> tuple[str, Log]:
+        """The path of the run, and its log. If something fails, the command ends as `bandits run` does."""
+        from ..results.log import load_regret
+        from ..runs import start
+        from .run_end import conclude, say_left_out
+
+        display = Display(quiet=self.quiet or self.as_json, as_json=self.as_json)
+        run = start(
+            experiment, self.out, Execution(self.backend, self.workers).settings(), display.progress(experiment)
+        )
+        if run.interrupted or run.failures:
+            conclude(run, display)
+        if self.agents and display.quiet:
+            say_left_out(run)
+        return run.place, load_regret(run.place)
+
+
+def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
+    print_json(data) if as_json else print_parts(parts)
+
+
+def _columns(text: str | None) -> list[str] | None:
+    """Names of columns, which commas separate."""
+    return None if text is None else [name.strip() for name in text.split(",")]
+
+
+def _roles(text: str | None) -> dict[str, str]:
+    """Names of columns by their role, from ``variant=page,conversions=bought``."""
+    pairs = [pair.partition("=") for pair in text.split(",")] if text else []
+    if not all(name.strip() for _, _, name in pairs):
+        raise BadParameter(f"--columns is ROLE=COLUMN, such as variant=page,conversions=bought; got '{text}'")
+    return {role.strip(): name.strip() for role, _, name in pairs}
+
+
+def abtest(
+    data: Annotated[
+        str | None,
+        Argument(metavar="FILE", parser=path, help="Results of a test. Without them, a test is planned."),
+    ] = None,
+    columns: Annotated[
+        str | None,
+        Option(
+            metavar="ROLE=COLUMN,...",
+            help="Columns with unusual names: variant, visitors, conversions, rate, revenue, squares, date, user.",
+        ),
+    ] = None,
+    split: Annotated[
+        str | None, Option(metavar="N:N", help="Planned split of the visitors; default: the same for each.")
+    ] = None,
+    decimal: Decimal = None,
+    rates: Annotated[
+        str | None,
+        Option(metavar="R,R,..", help="To plan: expected conversion rate of each variant, current page first."),
+    ] = None,
+    visitors: Annotated[int | None, Option(min=1, help="To plan: visitors per day, for all variants together.")] = None,
+    days: Annotated[int | None, Option(min=1, help="Length of the test in days; of results, so far.")] = None,
+    late: Annotated[float, Option(help="Average number of days between a visit and its conversion.")] = 0.0,
+    weekend: Annotated[
+        float,
+        Option(parser=share("--weekend"), metavar="SHARE", help="Conversion rate at weekends, relative to other days."),
+    ] = 1.0,
+    alpha: Annotated[
+        float, Option(parser=share("--alpha"), metavar="SHARE", help="Accepted probability of a false alarm.")
+    ] = 0.05,
+    replications: Annotated[int, Option(min=2, help="Number of simulated tests.")] = 2000,
+    seed: Seed = 0,
+    as_json: AsJson = False,
+) -> None:
+    """Who won my A/B test, and how sure? Without a file: plan one.
+
+    A plan compares what A/B tests and bandits would cost on your page, and how reliable their answers are, such as
+    bandits abtest --rates 3%,3.3%,3.6% --visitors 2000 --days 28
+
+    Example: bandits abtest results.csv
+    """
+    if data is not None:
+        from ..ab_tests.judge import abtest as judge
+
+        if rates is not None or visitors is not None or late or weekend != 1:
+            raise BadParameter(
+                f"{data} holds results: --rates, --visitors, --late and --weekend plan a test without them"
+            )
+        verdict = judge(data, _roles(columns), split=split, days=days, alpha=alpha, decimal=decimal)
+        _print(verdict.as_dict(), verdict.parts(), as_json)
+        return
+    if rates is None or visitors is None or days is None:
+        raise BadParameter("name a file with the results of a test, or plan one with --rates, --visitors and --days")
+    from ..ab_tests.planning import forecast_of, forecast_parts
+    from ..ab_tests.traffic import Plan
+
+    plan = Plan(read_rates(rates), visitors, days, late, weekend, alpha)
+    if not as_json:
+        remark(f"simulating {replications:,} tests of {count(days, 'day')}")
+    forecast = forecast_of(plan, replications, seed)
+    _print(forecast, forecast_parts(forecast), as_json)
+
+
+def choose(
+    arms: Annotated[int, Option(min=2, help="Number of arms: variants, articles or offers to choose from.")],
+    rates: Annotated[str, Option(metavar="LOW,HIGH", help="Lowest and highest click rate that you expect.")],
+    visitors: Annotated[int, Option(min=1, help="Visitors in all.")],
+    playing: Playing,
+    late: Annotated[float, Option(min=0, help="Average number of other visitors between a visit and its click.")] = 0.0,
+    batch_every: Annotated[int, Option(min=1, help="Count clicks only after so many visitors, such as a day's.")] = 1,
+    replications: Annotated[int, Option(min=2, help="Number of random problems.")] = 500,
+) -> None:
+    """Which algorithm suits my problem? Play many random problems of its kind with each.
+
+    Example: bandits choose --arms 10 --rates 1%,5% --visitors 20000
+    """
+    from ..choosing import Situation, ranking_parts
+
+    situation = Situation(arms, read_rates(rates), visitors, late, batch_every)
+    run, log = playing.play(situation.experiment(playing.specs(), replications, playing.seed))
+    ranking = situation.ranking(log)
+    _print(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
+
+
+def clicks(
+    data: Annotated[
+        str,
+        Argument(
+            metavar="FILE",
+            parser=path,
+            help="Table with a row for each visitor, or a log of Vowpal Wabbit, Yahoo or obp. To try it: news_like.",
+        ),
+    ],
+    playing: Playing,
+    action: Annotated[str, Option(metavar="COLUMN", help="What the visitor was shown.")] = "action",
+    reward: Annotated[str, Option(metavar="COLUMN", help="1 for a click, 0 for none.")] = "reward",
+    propensity: Annotated[
+        str | None,
+        Option(
+            metavar="COLUMN",
+            help="Probability with which it was shown. If drawn at random: equal, or shares if not equally often.",
+        ),
+    ] = None,
+    position: Annotated[
+        str | None, Option(metavar="COLUMN", help="If a page shows several things, a row for each: its place.")
+    ] = None,
+    features: Annotated[
+        str | None,
+        Option(
+            metavar="COLUMN,...", help="What was known of the visitor. Default: whatever can be used; none: nothing."
+        ),
+    ] = None,
+    visitors: Annotated[int | None, Option(min=2, help="How many a policy serves; default: up to 1000.")] = None,
+    replications: Annotated[int, Option(min=2, help="How often to replay the log.")] = 20,
+    decimal: Decimal = None,
+) -> None:
+    """Which arm is best on my clicks, and would a policy that learns do better? Replay a log.
+
+    Example: bandits clicks clicks.csv --action article --reward click --propensity p
+    """
+    from ..click_logs.study import ClickStudy
+
+    study = ClickStudy(
+        data,
+        {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal},
+        features=[] if features == "none" else _columns(features),
+        agents=playing.specs(),
+        visitors=visitors,
+        replications=replications,
+        seed=playing.seed,
+    )
+    if not playing.as_json:  # how the arms did needs no policy, so nobody waits for it
+        print_parts(study.result(None).arm_parts())
+    run, log = (None, None) if study.experiment is None else playing.play(study.experiment)
+    result = study.result(log)
+    parts = [*result.policy_parts(), *([f"run     {run}"] if run else [])]
+    _print(result.as_json() | {"run": run}, parts, playing.as_json)
+
+
+def bound(
+    means: Annotated[str, Option(metavar="M,M,..|FILE", help="Mean of each arm, or a CSV or Parquet file.")],
+    sigma: Annotated[
+        str,
+        Option(
+            metavar="S,S;S,S|FILE",
+            help="Noise matrix: standard deviation with which playing the arm of the row shows the arm of the column "
+            "(inf: not shown). Separate rows by ';', or give a CSV or Parquet file. With one number or one row, each "
+            "arm shows only itself.",
+        ),
+    ],
+    horizon: Annotated[int | None, Option(min=1, help="Also print the bound after this many rounds.")] = None,
+    kind: Annotated[
+        str, Option(help="lp or graves_lai. They differ only if playing the best arm does not show its reward.")
+    ] = "lp",
+    as_json: AsJson = False,
+) -> None:
+    """Print the lower bound for Gaussian arms with side observations.
+
+    It also prints how often each arm should be played.
+
+    Example: bandits bound --means 0.9,0.7,0.5 --sigma "1,1,inf;inf,1,1;inf,inf,1" --horizon 100000
+    """
+    from ..lower_bounds import InstanceBound
+
+    arms = read_means(means)
+    result = InstanceBound(arms, read_sigma(sigma, len(arms)), kind, horizon)
+    _print(result.as_json(), result.parts(), as_json)
+
+
+def failures(
+    data: Annotated[
+        str, Argument(metavar="FILE", parser=path, help="Table with a row for each answer of the classifier.")
+    ],
+    label: Annotated[
+        str | None, Option(metavar="COLUMN", help="The right answer; empty where nobody has checked.")
+    ] = None,
+    guess: Annotated[str | None, Option(metavar="COLUMN", help="The answer of the classifier.")] = None,
+    right: Annotated[
+        str | None, Option(metavar="COLUMN", help="Instead of both: 1 for a right answer, 0 for a wrong one.")
+    ] = None,
+    features: Features = None,
+    next_: Annotated[int, Option("--next", min=0, help="How many rows to name that you should check next.")] = 25,
+    decimal: Decimal = None,
+    as_json: AsJson = False,
+) -> None:
+    """Which kind of input does my classifier get wrong, and what should I check next?
+
+    Example: bandits failures answers.csv --guess guess --label truth
+    """
+    from ..labelling.failures import failures as study
+
+    names = _columns(features)
+    result = study(data, label=label, guess=guess, right=right, features=names, next=next_, decimal=decimal)
+    _print(result.as_json(), result.parts(), as_json)
+
+
+def predict(
+    data: Annotated[
+        str, Argument(metavar="FILE", parser=path, help="Table with a row for each setting that you could try.")
+    ],
+    label: Annotated[str | None, Option(metavar="COLUMN", help="What was measured; empty in other rows.")] = None,
+    count: Annotated[int, Option(min=2, help="How many rows you can measure in all.")] = 50,
+    degree: Annotated[
+        int | None, Option(min=1, help="Degree of the polynomial. Default: as high as --count allows.")
+    ] = None,
+    features: Features = None,
+    decimal: Decimal = None,
+    out: Annotated[
+        Path | None, Option(metavar="FILE", parser=file, help="CSV file to write: the table with predictions.")
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
+    """Which rows do I measure, so that a model predicts all others? And what does it predict?
+
+    Example: bandits predict settings.csv --label strength --count 50 --out predicted.csv
+    """
+    from ..labelling.predict import predict as study
+
+    result = study(data, label=label, count=count, degree=degree, features=_columns(features), decimal=decimal)
+    if out is not None and result.predicted is not None:
+        try:
+            result.frame.to_csv(out, index=False)
+        except OSError as error:
+            raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
+    _print(result.as_json(), result.lines, as_json)
+    if out is not None and not as_json:
+        say(f"{out} has the predictions." if result.predicted is not None else f"{out} is not written: no predictions.")
