@@ -11,6 +11,7 @@ The formula is about one arm in one replication. What stands before the ``*`` is
     mean        mean reward of the arm so far
     pulls       how often it was played
     variance    empirical variance of its rewards, divided by the pulls
+    square_sum  sum of the squares of its rewards
     scale       standard deviation of its rewards if they are Gaussian, else the width of the interval that holds them
     t           the round, 1, 2, ...
     n_arms      number of arms
@@ -30,6 +31,7 @@ import inspect
 import numbers
 import typing
 from collections.abc import Callable, Mapping
+from functools import cache, partial
 from typing import Any, overload
 
 import numpy as np
@@ -38,16 +40,17 @@ from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import inline, kernel, lane_of, place
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 
-from ._index import IndexPolicy, Tie
+from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import need_unit_interval, reward_scale
 
-__all__ = ["index_policy"]
+__all__ = ["FormulaPolicy", "index_policy"]
 
 Formula = Callable[..., float]
+Record = tuple[FloatArray, FloatArray, FloatArray, FloatArray]  # the first four of `KNOWN`, each (K, B)
 
-KNOWN = ("mean", "pulls", "variance", "scale", "t", "n_arms", "horizon")
+KNOWN = ("mean", "pulls", "variance", "square_sum", "scale", "t", "n_arms", "horizon")
 
 
 @overload
@@ -75,31 +78,59 @@ def index_policy(
 
 
 class FormulaPolicy(IndexPolicy):
-    """What agents made by `index_policy` share."""
+    """Plays the arm with the largest value of the static method ``formula`` of a subclass.
+
+    `index_policy` makes such a class. Write it yourself to check parameters, or to derive them from the problem.
+
+    Args:
+        problem: What the agent may know.
+        streams: Random streams of the batch.
+        tie: Among equal indices play the "first" arm, or a "random" one.
+        parameters: Values of the formula's own parameters.
+        shift, factor: The formula sees ``(reward - shift) * factor`` for a reward.
+    """
 
     formula: Callable[..., float]
-    _unplayed_too: bool
-    _unit_interval: bool
-    _asks: frozenset[str]
-    _kernels: tuple[Any, Any]
+    _asks: list[str]
+    _own: list[str]
+    _loops: tuple[Any, Any, Any]
 
-    def _begin(self, problem: Problem, streams: Streams, tie: Tie, parameters: Mapping[str, float]) -> None:
+    def __init_subclass__(cls) -> None:
+        if "formula" not in vars(cls):
+            return
+        accepted = inspect.signature(cls.formula).parameters
+        cls._own = [name for name, p in accepted.items() if p.kind is p.KEYWORD_ONLY]
+        cls._asks = [name for name in accepted if name not in cls._own]
+        if unknown := sorted(set(cls._asks) - set(KNOWN)):
+            raise BadParameter(
+                f"the formula of {cls.__name__} asks for '{unknown[0]}': it may ask for {', '.join(KNOWN)}; "
+                f"parameters of its own stand behind a *"
+            )
+        cls.uses_horizon = "horizon" in cls._asks  # type: ignore[attr-defined]  # see `Abilities`
+        cls._loops = _compose(cls.formula, cls._asks, cls._own)
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        tie: Tie,
+        parameters: Mapping[str, float],
+        shift: float = 0.0,
+        factor: float = 1.0,
+    ) -> None:
         if "horizon" in self._asks and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none")
-        if self._unit_interval:
-            need_unit_interval(problem)
-        IndexPolicy.__init__(self, problem, streams, tie)
-        self._unplayed = 0 if self._unplayed_too else 1
-        self._needs_every_index = self._needs_every_index or self._unplayed_too
-        self._scale = reward_scale(problem, None)
-        if "variance" in self._asks:
-            self.variance = zeros(self.mean.shape)
-        self._constants = (float(problem.n_arms), float(problem.horizon or 0), *parameters.values())
+        super().__init__(problem, streams, tie)
+        for name in ("variance", "square_sum"):
+            if name in self._asks:
+                setattr(self, name, zeros(self.mean.shape))
+        self._scale, self._rescaling = reward_scale(problem, None), (float(shift), float(factor))
+        self._constants = (float(problem.n_arms), float(problem.horizon or 0), *(parameters[n] for n in self._own))
         self._try_plainly(parameters)
 
     def _try_plainly(self, parameters: Mapping[str, float]) -> None:
         """Compute one index as plain Python: an error in the formula names the author's line, not the compiler's."""
-        known = {"mean": 0.5, "pulls": 2.0, "variance": 0.25, "scale": 1.0, "t": 3.0}
+        known = {"mean": 0.5, "pulls": 2.0, "variance": 0.25, "square_sum": 1.0, "scale": 1.0, "t": 3.0}
         known |= {"n_arms": self._constants[0], "horizon": self._constants[1]}
         with np.errstate(all="ignore"):
             value = self.formula(**{name: known[name] for name in self._asks}, **parameters)
@@ -109,53 +140,38 @@ class FormulaPolicy(IndexPolicy):
             )
 
     @property
-    def _variance(self) -> FloatArray:
-        """Variances, or any array where the formula does not ask for them."""
-        return self.variance if "variance" in self._asks else self.mean
+    def _record(self) -> Record:
+        """What is known of the arms; the means stand in for what the formula does not ask for."""
+        return self.mean, self.pulls, getattr(self, "variance", self.mean), getattr(self, "square_sum", self.mean)
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
-        self._kernels[0](self.mean, self.pulls, self._variance, self._scale, float(t), self._constants, out)
+        self._loops[0](self._record, self._scale, self._constants, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._unplayed or self._needs_every_index:
             return super().act(t)
-        known = self.mean, self.pulls, self._variance, self._scale, float(t), self._constants
-        self._kernels[1](*known, self._action, self._best)
+        self._loops[1](self._record, self._scale, self._constants, self._best, t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        if "variance" in self._asks:
-            update_variance(self.variance, self.mean, self.pulls, action, reward, lanes)
-        super().learn_each(t, action, reward, lanes)
+        self._loops[2](self._record, self.reward_sum, *self._rescaling, t, action, reward, lanes)
 
-
-@kernel
-def update_variance(
-    variance: FloatArray, mean: FloatArray, pulls: FloatArray, action: IntArray, reward: FloatArray,
-    lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb a reward x before the mean does: ``var' = (n var + (x - mean)^2 n / (n + 1)) / (n + 1)`` (Welford)."""
-    for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
-        share = pulls[a, b] / (pulls[a, b] + 1.0)
-        distance = reward[i] - mean[a, b]
-        variance[a, b] = share * (variance[a, b] + distance * distance / (pulls[a, b] + 1.0))
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        return self._kernels(
+            partial(self._loops[1], self._record, self._scale, self._constants, self._best),
+            partial(self._loops[2], self._record, self.reward_sum, *self._rescaling),
+        )
 
 
 def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
     """The class of an agent that plays by the formula, with its parameters as keyword arguments."""
-    accepted = inspect.signature(formula).parameters
-    own = {name: p for name, p in accepted.items() if p.kind is p.KEYWORD_ONLY}
-    asks = [name for name in accepted if name not in own]
-    if unknown := sorted(set(asks) - set(KNOWN)):
-        raise BadParameter(
-            f"the formula of {formula.__name__} asks for '{unknown[0]}': it may ask for {', '.join(KNOWN)}; "
-            f"parameters of its own stand behind a *"
-        )
+    own = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
 
     def __init__(self: FormulaPolicy, problem: Problem, streams: Streams, *, tie: Tie = "first", **given: Any) -> None:
-        self._begin(problem, streams, tie, {name: given.get(name, p.default) for name, p in own.items()})
+        if unit_interval:
+            need_unit_interval(problem)
+        FormulaPolicy.__init__(self, problem, streams, tie, {n: given.get(n, p.default) for n, p in own.items()})
+        self._unplayed = 0 if unplayed else 1
 
     first = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]
     tie = inspect.signature(__init__).parameters["tie"]
@@ -167,11 +183,6 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
         "__module__": formula.__module__,
         "__qualname__": formula.__qualname__,
         "formula": staticmethod(formula),
-        "uses_horizon": "horizon" in asks,
-        "_unplayed_too": unplayed,
-        "_unit_interval": unit_interval,
-        "_asks": frozenset(asks),
-        "_kernels": _compose(formula, asks, list(own)),
     }
     return type(formula.__name__, (FormulaPolicy,), body)
 
@@ -182,38 +193,53 @@ def _documented(text: str) -> str:
     return f'{begin}\n\nArgs:\n    tie: Among equal indices play the "first" arm, or a "random" one.\n{args and rest}'
 
 
-def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, Any]:
-    """Compile the loops around a formula: one that writes every index, and one that finds the largest."""
+def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, Any, Any]:
+    """The loops around a formula: one writes every index, one finds the largest, and one learns."""
     constants = ["n_arms", "horizon", *own]
-    arguments = [f"p[{constants.index(name)}]" if name in constants else name for name in (*asks, *own)]
-    compiled = inline(formula)
-    # numba needs a call with the arguments in their places; all names in it are those of parameters
-    one = inline(eval(f"lambda mean, pulls, variance, scale, t, p: f({', '.join(arguments)})", {"f": compiled}))
-    has_variance = "variance" in asks
+    values = {name: f"record[{i}][k, b]" for i, name in enumerate(KNOWN[:4])} | {"scale": "scale[k]", "t": "float(t)"}
+    values |= {name: f"constants[{i}]" for i, name in enumerate(constants)}
+    arguments = ", ".join(values[name] for name in (*asks, *own))
+    # numba needs a call with the arguments in their order; the text holds nothing but the values above
+    index_of = inline(eval(f"lambda record, scale, constants, t, k, b: f({arguments})", {"f": inline(formula)}))
 
     @kernel
-    def write(
-        mean: FloatArray, pulls: FloatArray, variance: FloatArray, scale: FloatArray, t: float, p: Any, out: FloatArray
-    ) -> None:
-        for k in range(mean.shape[0]):
-            for b in range(mean.shape[1]):
-                spread = variance[k, b] if has_variance else 0.0
-                out[k, b] = one(mean[k, b], pulls[k, b], spread, scale[k], t, p)
+    def write(record: Record, scale: FloatArray, constants: Any, t: int, out: FloatArray) -> None:
+        for k in range(out.shape[0]):
+            for b in range(out.shape[1]):
+                out[k, b] = index_of(record, scale, constants, t, k, b)
 
     @kernel
-    def choose(
-        mean: FloatArray, pulls: FloatArray, variance: FloatArray, scale: FloatArray, t: float, p: Any,
-        action: IntArray, best: FloatArray,
-    ) -> None:  # fmt: skip  # arguments in rows that belong together
+    def choose(record: Record, scale: FloatArray, constants: Any, best: FloatArray, t: int, action: IntArray) -> None:
         for b in range(action.size):
-            best[b] = one(mean[0, b], pulls[0, b], variance[0, b] if has_variance else 0.0, scale[0], t, p)
+            best[b] = index_of(record, scale, constants, t, 0, b)
             action[b] = 0
-        for k in range(1, mean.shape[0]):
+        for k in range(1, scale.size):
             for b in range(action.size):
-                spread = variance[k, b] if has_variance else 0.0
-                index = one(mean[k, b], pulls[k, b], spread, scale[k], t, p)
+                index = index_of(record, scale, constants, t, k, b)
                 better = index > best[b]
                 best[b] = index if better else best[b]
                 action[b] = k if better else action[b]
 
-    return write, choose
+    return write, choose, _learner("variance" in asks, "square_sum" in asks)
+
+
+@cache
+def _learner(keeps_variance: bool, keeps_squares: bool) -> Any:
+    """The kernel that absorbs rewards x, with ``var' = (n var + (x - mean)^2 n / (n + 1)) / (n + 1)`` (Welford)."""
+
+    @kernel
+    def learn(
+        record: Record, reward_sum: FloatArray, shift: float, factor: float,
+        t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+    ) -> None:  # fmt: skip  # arguments in rows that belong together
+        mean, pulls, variance, square_sum = record
+        for i in range(action.size):
+            a, b, x = place(action[i]), lane_of(i, lanes), (reward[i] - shift) * factor
+            if keeps_variance:
+                n, distance = pulls[a, b], x - mean[a, b]
+                variance[a, b] = n / (n + 1.0) * (variance[a, b] + distance * distance / (n + 1.0))
+            if keeps_squares:
+                square_sum[a, b] += x * x
+            add_reward(mean, pulls, reward_sum, a, b, x)
+
+    return learn

@@ -10,6 +10,7 @@ An arm that was never played comes first, in arm order (or at random with ``tie=
 
 from __future__ import annotations
 
+from functools import cache, partial
 from typing import Any, Literal
 
 import numpy as np
@@ -17,7 +18,7 @@ import numpy as np
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, argmax, argmax_random, inline, kernel, lane_of, place
 from bandits.numerics.streams import Stream, Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 
 from ._rewards import need_unit_interval
 
@@ -58,14 +59,35 @@ def update_means(
 
 
 @kernel
+def learn_means(
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """`update_means` with the arguments of `RoundKernels.learn`."""
+    update_means(mean, pulls, reward_sum, action, reward, lanes)
+
+
+@cache
+def _largest_of(write: Any) -> Any:
+    """A kernel that chooses the arm with the largest index, of one that writes every index."""
+
+    @kernel
+    def choose(state: Any, index: FloatArray, best: FloatArray, t: int, action: IntArray) -> None:
+        write(*state, t, index)
+        argmax(index, action, best)
+
+    return choose
+
+
+@kernel
 def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
     """Give arms that were never played an index above all others; return whether there are any."""
-    found = 0
+    any_unplayed = 0
     for k in range(index.shape[0]):
         for b in range(index.shape[1]):
-            found |= pulls[k, b] == 0.0
+            any_unplayed |= pulls[k, b] == 0.0
             index[k, b] = HUGE if pulls[k, b] == 0.0 else index[k, b]
-    return found
+    return any_unplayed
 
 
 def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
@@ -144,6 +166,16 @@ class IndexPolicy:
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from rewards one after the other: (n,) of the replications ``lanes``, or (B,) where that is None."""
         update_means(self.mean, self.pulls, self.reward_sum, action, reward, lanes)
+
+    def _kernels(self, choose: partial[None], learn: partial[None] | None = None) -> RoundKernels | None:
+        """For ``round_kernels``: these two, once every arm was played, and if the first of equal arms is to win."""
+        if self._unplayed or self._needs_every_index:
+            return None
+        return RoundKernels(choose, learn or partial(learn_means, self.mean, self.pulls, self.reward_sum), self._action)
+
+    def _largest(self, write: partial[None]) -> partial[None]:
+        """``choose(t, action)`` of a kernel ``write(t, out)`` that writes every index."""
+        return partial(_largest_of(write.func), write.args, self._index, self._best)
 
 
 class CountingPolicy(IndexPolicy):

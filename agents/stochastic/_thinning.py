@@ -26,10 +26,13 @@ rounding: f is evaluated as ``exp(a log m + b log(1 - m) - log B(a, b))``, whose
 
 from __future__ import annotations
 
+from functools import partial
+from typing import Any
+
 import numpy as np
 
-from bandits.numerics.kernels import argmax, exp, kernel, log
-from bandits.numerics.philox import Key, gamma_at, uniform_at, uniform_pair
+from bandits.numerics.kernels import argmax, copy_vector, exp, kernel, log
+from bandits.numerics.philox import UNIFORM_SERIES, Key, gamma_at, uniform_at, uniform_of_round, uniform_pair
 from bandits.numerics.streams import Stream, gamma_first_trials
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -83,6 +86,8 @@ def draw_betas(
 
 @kernel
 def reaches(
+    key: Key,
+    t: int,
     shapes: FloatArray,
     log_norm: FloatArray,
     leader: IntArray,
@@ -90,10 +95,11 @@ def reaches(
     scratch: FloatArray,
     reach: FloatArray,
     clear: FloatArray,
+    uniform: FloatArray,
 ) -> None:
     """Write reach (K, B), 0 for the leader and 1 for an arm to draw in full, and clear (B,), the product of 1 - reach.
 
-    lead: the leader's sample m and 1 - m, (2, B).
+    lead: the leader's sample m and 1 - m, (2, B). The uniform of each lane, (B,), is drawn here, too.
     """
     n_arms, size = reach.shape
     log_m, log_rest = scratch[0], scratch[1]
@@ -101,6 +107,7 @@ def reaches(
         log_m[i] = log(lead[0, i])
         log_rest[i] = log(lead[1, i])
         clear[i] = 1.0
+        uniform[i] = uniform_of_round(key, i, t, UNIFORM_SERIES)
     for k in range(n_arms):
         for i in range(size):
             a, b = shapes[0, k, i], shapes[1, k, i]
@@ -182,6 +189,33 @@ def keep_largest(pairs: IntArray, count: int, sample: FloatArray, action: IntArr
             action[lane] = pairs[1, i]
 
 
+def race(
+    key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, room: Any, best: FloatArray,
+    t: int, action: IntArray,
+) -> tuple[int, int]:  # fmt: skip  # arguments in rows that belong together
+    """Write the arm of the largest variable and its value; return how many were drawn in full, and were candidates.
+
+    It runs as Python, which has nothing more to compile, and as a kernel inside a compiled loop.
+    """
+    leader, full, candidates, lead, reach, clear, uniform, scratch, sample = room
+    argmax(mean, action, best)
+    copy_vector(action, leader[1])
+    draw_betas(key, t, leader, action.size, shapes, scratch, lead)
+    copy_vector(lead[0], best)
+    reaches(key, t, shapes, log_norm, action, lead, scratch, reach, clear, uniform)
+    n_full, n_candidates = list_pairs(key, t, uniform, reach, clear, full, candidates)
+    if n_full:
+        draw_betas(key, t, full, n_full, shapes, scratch, sample)
+        keep_largest(full, n_full, sample, action, best)
+    if n_candidates:
+        try_candidates(key, t, candidates, n_candidates, shapes, lead, scratch, sample)
+        keep_largest(candidates, n_candidates, sample, action, best)
+    return n_full, n_candidates
+
+
+_compiled_race = kernel(race)
+
+
 class BetaRace:
     """Draws the arm of the largest of K Beta variables, in each of B lanes.
 
@@ -201,9 +235,10 @@ class BetaRace:
         self.thinned = thinned and problem.absent is None
         self._scratch, self._sample = np.empty((2, n_pairs)), np.empty((2, n_pairs))
         self._full = np.array([np.tile(np.arange(size), n_arms), np.repeat(np.arange(n_arms), size)])
-        self._candidates = np.empty((2, n_pairs), dtype=np.int64)
-        self._leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
-        self._lead, self._reach, self._clear = np.empty((2, size)), np.empty(self._shape), np.empty(size)
+        leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
+        pairs = leader, self._full, np.empty_like(self._full)
+        of_lanes = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
+        self._room = (*pairs, *of_lanes, self._scratch, self._sample)  # in the order of `race`
         self._action, self.best = np.empty(size, dtype=np.int64), np.empty(size)
 
     def choose(self, t: int, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> IntArray:
@@ -218,28 +253,16 @@ class BetaRace:
         Returns:
             int64, shape (B,).
         """
-        if not self.thinned:
-            draw_betas(self._stream.key, t, self._full, self._full.shape[1], shapes, self._scratch, self._sample)
-            sample = self._sample[0].reshape(self._shape)
-            leave_out(self._problem, t, sample)
-            argmax(sample, self._action, self.best)
+        key = self._stream.key
+        if self.thinned:
+            race(key, shapes, mean, log_norm, self._room, self.best, t, self._action)
             return self._action
-        n_full, n_candidates = self._screen(t, shapes, mean, log_norm)
-        self._action[:], self.best[:] = self._leader[1], self._lead[0]
-        key, scratch, sample = self._stream.key, self._scratch, self._sample
-        if n_full:
-            draw_betas(key, t, self._full, n_full, shapes, scratch, sample)
-            keep_largest(self._full, n_full, sample, self._action, self.best)
-        if n_candidates:
-            try_candidates(key, t, self._candidates, n_candidates, shapes, self._lead, scratch, sample)
-            keep_largest(self._candidates, n_candidates, sample, self._action, self.best)
+        draw_betas(key, t, self._full, self._full.shape[1], shapes, self._scratch, self._sample)
+        sample = self._sample[0].reshape(self._shape)
+        leave_out(self._problem, t, sample)
+        argmax(sample, self._action, self.best)
         return self._action
 
-    def _screen(self, t: int, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> tuple[int, int]:
-        """Draw the leaders, and list who may beat them."""
-        key, scratch = self._stream.key, self._scratch
-        argmax(mean, self._leader[1], self.best)
-        draw_betas(key, t, self._leader, self._shape[1], shapes, scratch, self._lead)
-        reaches(shapes, log_norm, self._leader[1], self._lead, scratch, self._reach, self._clear)
-        uniform = self._stream.uniform(t)
-        return list_pairs(key, t, uniform, self._reach, self._clear, self._full, self._candidates)
+    def as_kernel(self, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> partial[Any]:
+        """`choose` with thinning, as ``act(t, action)`` of `RoundKernels`."""
+        return partial(_compiled_race, self._stream.key, shapes, mean, log_norm, self._room, self.best)

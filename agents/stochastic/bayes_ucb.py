@@ -20,6 +20,7 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -27,7 +28,7 @@ import numpy as np
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import exp, inline, kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
@@ -76,8 +77,10 @@ def level_of(t: int, extra: float) -> float:
 
 
 @kernel
-def beta_indices(reward_sum: FloatArray, pulls: FloatArray, level: float, z: float, out: FloatArray) -> None:
+def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int, out: FloatArray) -> None:
     """Posterior quantile of every arm, shapes (K, B)."""
+    level = level_of(t, extra)
+    z = normal_upper_quantile(level)
     for k in range(pulls.shape[0]):
         for b in range(pulls.shape[1]):
             s, n = reward_sum[k, b], pulls[k, b]
@@ -131,7 +134,7 @@ def find_leader(
 @kernel
 def beta_choice(
     reward_sum: FloatArray, pulls: FloatArray, known: Unnamed, lead: Unnamed,
-    t: int, extra: float, bound: FloatArray, action: IntArray,
+    extra: float, bound: FloatArray, t: int, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Arm with the largest quantile, the lowest of equals: (B,).
 
@@ -140,9 +143,9 @@ def beta_choice(
         pulls: How often each arm was played, shape (K, B).
         known: Bounds on the quantiles, `Known`; those that matter are refreshed.
         lead: What is known of the leaders, `Lead`; refreshed where that is not enough.
-        t: Round.
         extra: What the level has beyond log(t).
         bound: Scratch, shape (K,).
+        t: Round.
         action: The arm of the last round, which leads; replaced by the new one.
     """
     level, soon = level_of(t, extra), level_of(t + _EXPIRES, extra)  # when marks expire, before rounding errors add up
@@ -157,7 +160,7 @@ def beta_choice(
 @kernel
 def absorb_beta(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
-    leader: IntArray, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+    leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Absorb the reward of the arm that was played, forget its bounds, and learn how likely it still exceeds the mark.
 
@@ -178,11 +181,14 @@ def absorb_beta(
 
 
 @kernel
-def gaussian_indices(mean: FloatArray, pulls: FloatArray, factor: FloatArray, out: FloatArray) -> None:
-    """``mean + factor / sqrt(pulls)`` for every arm, shapes (K, B), factor is (K,)."""
+def gaussian_indices(
+    mean: FloatArray, pulls: FloatArray, sd: FloatArray, extra: float, t: int, out: FloatArray
+) -> None:
+    """Posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
+    z = normal_upper_quantile(level_of(t, extra))
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
-            out[k, b] = mean[k, b] + factor[k] / np.sqrt(pulls[k, b])
+            out[k, b] = mean[k, b] + sd[k] * z / np.sqrt(pulls[k, b])
 
 
 @register_agent("bayes_ucb", source="Kaufmann, Cappe and Garivier (2012), Alg. 1")
@@ -212,17 +218,15 @@ class BayesUCB(IndexPolicy):
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
-        level = level_of(t, self._extra)
-        z = normal_upper_quantile(level)
         if self.sd is None:
-            beta_indices(self.reward_sum, self.pulls, level, z, out)
+            beta_indices(self.reward_sum, self.pulls, self._extra, t, out)
         else:
-            gaussian_indices(self.mean, self.pulls, self.sd * z, out)
+            gaussian_indices(self.mean, self.pulls, self.sd, self._extra, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or self._needs_every_index:
             return super().act(t)
-        beta_choice(self.reward_sum, self.pulls, self.known, self._lead, t, self._extra, self._bound, self._action)
+        beta_choice(self.reward_sum, self.pulls, self.known, self._lead, self._extra, self._bound, t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -230,5 +234,12 @@ class BayesUCB(IndexPolicy):
             super().learn_each(t, action, reward, lanes)
             return
         absorb_beta(
-            self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, action, reward, lanes
-        )  # fmt: skip  # arguments in rows that belong together
+            self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, t, action, reward, lanes
+        )
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        if self.sd is not None:
+            return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
+        act = partial(beta_choice, self.reward_sum, self.pulls, self.known, self._lead, self._extra, self._bound)
+        learn = partial(absorb_beta, self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action)
+        return None if self._needs_every_index else RoundKernels(act, learn, self._action)

@@ -22,6 +22,7 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -29,7 +30,7 @@ import numpy as np
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
@@ -52,6 +53,13 @@ __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
 _TOP = 1.0 - 1e-15  # largest q whose logarithms are taken
 _STEPS = 200  # never reached: a dozen steps suffice
 _COMPARISONS = 3  # with marks, before indices are computed
+
+
+@inline
+def common_budget(t: int, c: float) -> float:
+    """``log(t) + c log(log(t))``, without the second term where it would be negative."""
+    log_t = log(t)
+    return log_t + c * log(log_t) if log_t > 1.0 else log_t
 
 
 @inline
@@ -196,7 +204,7 @@ def bernoulli_choice(
 @kernel
 def absorb_bernoulli(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
-    leader: IntArray, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+    leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Absorb the reward of the arm that was played, and add to the leader's information what it grows by, or more.
 
@@ -227,6 +235,21 @@ def gaussian_indices(
             out[k, b] = mean[k, b] + sd[k] * np.sqrt(2.0 * (budget if budget > 0.0 else 0.0) / pulls[k, b])
 
 
+@kernel
+def _bernoulli_act(
+    mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, known: Unnamed, lead: Unnamed,
+    bound: FloatArray, t: int, action: IntArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    bernoulli_choice(mean, pulls, offset, common_budget(t, c), known, lead, bound, action)
+
+
+@kernel
+def _gaussian_write(
+    mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, sd: FloatArray, t: int, out: FloatArray
+) -> None:
+    gaussian_indices(mean, pulls, offset, common_budget(t, c), sd, out)
+
+
 @register_agent("kl_ucb", source="Garivier and Cappe (2011), Alg. 1")
 class KLUCB(IndexPolicy):
     """Optimism from the Kullback-Leibler divergence.
@@ -251,8 +274,7 @@ class KLUCB(IndexPolicy):
 
     def base(self, t: int) -> float:
         """Part of the budget that depends on the round only."""
-        log_t = log(t)
-        return log_t + self.c * log(log_t) if log_t > 1.0 else log_t
+        return common_budget(t, self.c)
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
@@ -274,9 +296,17 @@ class KLUCB(IndexPolicy):
             super().learn_each(t, action, reward, lanes)
         else:
             absorb_bernoulli(
-                self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, action, reward, lanes
+                self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, t, action, reward, lanes
             )
         self.refresh_offset(action, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        record = self.mean, self.pulls, self.offset, self.c
+        if self.sd is not None:
+            return self._kernels(self._largest(partial(_gaussian_write, *record, self.sd)))
+        act = partial(_bernoulli_act, *record, self.known, self._lead, self._bound)
+        learn = partial(absorb_bernoulli, self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action)
+        return None if self._needs_every_index else RoundKernels(act, learn, self._action)
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
         """Recompute the offset of the arm that was played."""

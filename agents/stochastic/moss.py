@@ -16,15 +16,17 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
+
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import argmax, inline, kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie
+from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import twice_sub_gaussian
 
 __all__ = ["MOSS"]
@@ -38,35 +40,45 @@ def moss_bonus(log_ratio: float, rate: float, scale: float) -> float:
 
 @kernel
 def anytime_indices(
-    mean: FloatArray, rate: FloatArray, log_share: FloatArray, log_t: float, scale: FloatArray, out: FloatArray
+    mean: FloatArray, rate: FloatArray, log_share: FloatArray, scale: FloatArray, t: int, out: FloatArray
 ) -> None:
     """Index of every arm; log_share is log(K pulls), shapes (K, B), scale is (K,)."""
+    log_t = log(t)
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             out[k, b] = mean[k, b] + moss_bonus(log_t - log_share[k, b], rate[k, b], scale[k])
 
 
 @kernel
-def horizon_indices(
-    mean: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None,
-    share: float, scale: FloatArray, out: FloatArray,
+def anytime_absorb(
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, rate: FloatArray, log_share: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Recompute the index of the arm that was played; share is T / K."""
+    """Absorb the reward, and recompute 1 / pulls and log(K pulls) of the arm that was played."""
     for i in range(action.size):
         a, b = place(action[i]), lane_of(i, lanes)
-        rate = 1.0 / pulls[a, b]
-        out[a, b] = mean[a, b] + moss_bonus(log(share * rate), rate, scale[a])
+        add_reward(mean, pulls, reward_sum, a, b, reward[i])
+        rate[a, b] = 1.0 / pulls[a, b]
+        log_share[a, b] = log(pulls.shape[0] * pulls[a, b])
 
 
 @kernel
-def refresh(
-    rate: FloatArray, log_share: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None
-) -> None:
-    """Recompute 1 / pulls and log(K pulls) for the arm that was played."""
+def horizon_choice(indices: FloatArray, best: FloatArray, t: int, action: IntArray) -> None:
+    """Arm with the largest index; these change only where an arm is played."""
+    argmax(indices, action, best)
+
+
+@kernel
+def horizon_absorb(
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, indices: FloatArray, share: float, scale: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Absorb the reward, and recompute the index of the arm that was played; share is T / K."""
     for i in range(action.size):
         a, b = place(action[i]), lane_of(i, lanes)
-        rate[a, b] = 1.0 / pulls[a, b]
-        log_share[a, b] = log(pulls.shape[0] * pulls[a, b])
+        add_reward(mean, pulls, reward_sum, a, b, reward[i])
+        rate = 1.0 / pulls[a, b]
+        indices[a, b] = mean[a, b] + moss_bonus(log(share * rate), rate, scale[a])
 
 
 @register_agent("moss", source="Audibert and Bubeck (2009), Sect. 2")
@@ -107,13 +119,22 @@ class MOSS(IndexPolicy):
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
         if self.anytime:
-            anytime_indices(self.mean, self.rate, self.log_share, log(t), self.scale, out)
+            anytime_indices(self.mean, self.rate, self.log_share, self.scale, t, out)
         else:
             out[:] = self.indices
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        super().learn_each(t, action, reward, lanes)
+        self._absorb()(t, action, reward, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
         if self.anytime:
-            refresh(self.rate, self.log_share, self.pulls, action, lanes)
+            choose = self._largest(partial(anytime_indices, self.mean, self.rate, self.log_share, self.scale))
         else:
-            horizon_indices(self.mean, self.pulls, action, lanes, self.share, self.scale, self.indices)
+            choose = partial(horizon_choice, self.indices, self._best)
+        return self._kernels(choose, self._absorb())
+
+    def _absorb(self) -> partial[None]:
+        record = self.mean, self.pulls, self.reward_sum
+        if self.anytime:
+            return partial(anytime_absorb, *record, self.rate, self.log_share)
+        return partial(horizon_absorb, *record, self.indices, self.share, self.scale)

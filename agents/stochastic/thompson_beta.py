@@ -20,13 +20,15 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, Literal
 
 import numpy as np
 
 from bandits.numerics.kernels import kernel, lane_of, log, place
+from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import check_prior
@@ -67,6 +69,18 @@ def absorb(
         ratio[i] = log(ratio[i])
     for i in range(action.size):
         log_norm[place(action[i]), lane_of(i, lanes)] += ratio[i]
+
+
+@kernel
+def draw_and_absorb(
+    key: Key, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray, ratio: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, lanes: None,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """`ThompsonBeta.learn_each` of one reward in each replication; it turns the rewards into successes."""
+    if not all_binary(reward):
+        for b in range(reward.size):
+            reward[b] = 1.0 if uniform_of_round(key, b, t, BERNOULLI_SERIES) < reward[b] else 0.0
+    absorb(shapes, mean, log_norm, action, reward, lanes, ratio)
 
 
 @register_agent("thompson_beta", source="Agrawal and Goyal (2012), Alg. 1 and 2")
@@ -125,3 +139,10 @@ class ThompsonBeta:
         if not all_binary(reward):  # the draw changes nothing for a reward of 0 or 1, so it may be left out
             reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
         absorb(self.shapes, self.mean, self.log_norm, action, reward, lanes, np.empty_like(reward))
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        if not self._race.thinned:
+            return None
+        posteriors, size = (self.shapes, self.mean, self.log_norm), self._stream.size
+        learn = partial(draw_and_absorb, self._stream.key, *posteriors, np.empty(size))
+        return RoundKernels(self._race.as_kernel(*posteriors), learn, np.empty(size, dtype=np.int64))

@@ -16,6 +16,7 @@ References:
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -24,7 +25,7 @@ from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.kernels import HUGE, kernel, lane_of, place
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._rewards import noise_scale
@@ -33,8 +34,8 @@ __all__ = ["ThompsonGaussian"]
 
 
 @kernel
-def choose(
-    key: Key, t: int, mean: FloatArray, width: FloatArray, normals: FloatArray, action: IntArray, best: FloatArray
+def largest_sample(
+    key: Key, mean: FloatArray, width: FloatArray, normals: FloatArray, best: FloatArray, t: int, action: IntArray
 ) -> None:
     """Argmax of ``mean + width * normal``; arms that were never played come first. normals is scratch (2, B)."""
     n_arms, size = mean.shape
@@ -54,10 +55,17 @@ def choose(
             action[b] = k if better else action[b]
 
 
+def choose(
+    key: Key, t: int, mean: FloatArray, width: FloatArray, normals: FloatArray, action: IntArray, best: FloatArray
+) -> None:
+    """`largest_sample` for agents that pool observations."""
+    largest_sample(key, mean, width, normals, best, t, action)
+
+
 @kernel
 def absorb(
     mean: FloatArray, pulls: FloatArray, width: FloatArray, scale: FloatArray,
-    action: IntArray, reward: FloatArray, lanes: IntArray | None,
+    t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Update the running mean, the pulls and the posterior's width of the arm that was played."""
     for i in range(action.size):
@@ -101,7 +109,7 @@ class ThompsonGaussian:
         self._best = empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        choose(self._key, t, self.mean, self.width, self._normals, self._action, self._best)
+        largest_sample(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -109,4 +117,11 @@ class ThompsonGaussian:
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from rewards one after the other: see `IndexPolicy`."""
-        absorb(self.mean, self.pulls, self.width, self.scale, action, reward, lanes)
+        absorb(self.mean, self.pulls, self.width, self.scale, t, action, reward, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels:
+        return RoundKernels(
+            partial(largest_sample, self._key, self.mean, self.width, self._normals, self._best),
+            partial(absorb, self.mean, self.pulls, self.width, self.scale),
+            self._action,
+        )

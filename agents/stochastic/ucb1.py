@@ -15,6 +15,7 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -22,7 +23,7 @@ import numpy as np
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie
@@ -82,12 +83,20 @@ def choose(
 
 
 @kernel
+def _act(
+    mean: FloatArray, width: FloatArray, scale: FloatArray, c: float, best: FloatArray, t: int, action: IntArray
+) -> None:
+    choose(mean, width, scale, math.sqrt(c * log(t)), action, best)
+
+
+@kernel
 def absorb(
     mean: FloatArray,
     pulls: FloatArray,
     reward_sum: FloatArray,
     width: FloatArray,
     inverse_roots: FloatArray,
+    t: int,
     action: IntArray,
     reward: FloatArray,
     lanes: IntArray | None,
@@ -132,21 +141,28 @@ class UCB1(IndexPolicy):
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
-        write_index(self.mean, self.width, self.scale, self._factor(t), out)
+        write_index(self.mean, self.width, self.scale, math.sqrt(self.c * log(t)), out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._unplayed or self._needs_every_index:
             return super().act(t)
-        choose(self.mean, self.width, self.scale, self._factor(t), self._action, self._best)
+        choose(self.mean, self.width, self.scale, math.sqrt(self.c * log(t)), self._action, self._best)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        absorb(self.mean, self.pulls, self.reward_sum, self.width, self._roots(t), t, action, reward, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        return self._kernels(
+            partial(_act, self.mean, self.width, self.scale, self.c, self._best),
+            partial(absorb, self.mean, self.pulls, self.reward_sum, self.width, self._roots(last)),
+        )
+
+    def _roots(self, t: int) -> FloatArray:
+        """The table of `inverse_roots`, long enough for round t."""
         if self._inverse_roots.size <= t < MAX_TABLE:
             self._inverse_roots = inverse_roots(2 * t)
-        absorb(self.mean, self.pulls, self.reward_sum, self.width, self._inverse_roots, action, reward, lanes)
-
-    def _factor(self, t: int) -> float:
-        return math.sqrt(self.c * log(t))
+        return self._inverse_roots
 
 
 def inverse_roots(size: int) -> FloatArray:

@@ -17,57 +17,20 @@ from __future__ import annotations
 
 import math
 
-import numpy as np
-
-from bandits.numerics.kernels import inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie, update_means
+from ._formula import FormulaPolicy
+from ._index import Tie
 from ._rewards import reward_interval
 
 __all__ = ["UCBTuned"]
 
 
-@inline
-def tuned_index(mean: float, variance: float, width: float, root: float) -> float:
-    """Index of one arm; ``width`` is 1 / sqrt(pulls) and ``root`` is sqrt(log t)."""
-    bound = variance + 1.4142135623730951 * root * width
-    return mean + root * width * np.sqrt(bound if bound < 0.25 else 0.25)  # type: ignore[no-any-return]  # numba sees a number, mypy an Any
-
-
-@kernel
-def tuned_indices(mean: FloatArray, variance: FloatArray, width: FloatArray, root: float, out: FloatArray) -> None:
-    """Index of every arm, shapes (K, B)."""
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            out[k, b] = tuned_index(mean[k, b], variance[k, b], width[k, b], root)
-
-
-@kernel
-def refresh(
-    variance: FloatArray,
-    width: FloatArray,
-    square_sum: FloatArray,
-    mean: FloatArray,
-    pulls: FloatArray,
-    action: IntArray,
-    reward: FloatArray,
-    lanes: IntArray | None,
-) -> None:
-    """Recompute the variance and 1 / sqrt(pulls) of the arm that was played."""
-    for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
-        total = square_sum[a, b] + reward[i] * reward[i]
-        value = total / pulls[a, b] - mean[a, b] * mean[a, b]
-        square_sum[a, b] = total
-        variance[a, b] = value if value > 0.0 else 0.0
-        width[a, b] = 1.0 / np.sqrt(pulls[a, b])
-
-
 @register_agent("ucb_tuned", source="Auer et al. (2002), Sect. 4")
-class UCBTuned(IndexPolicy):
+class UCBTuned(FormulaPolicy):
     """UCB1 with the empirical variance in place of Hoeffding's worst case.
 
     Args:
@@ -76,17 +39,12 @@ class UCBTuned(IndexPolicy):
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
+    @staticmethod
+    def formula(mean: float, pulls: float, square_sum: float, t: float) -> float:
+        variance = max(square_sum / pulls - mean * mean, 0.0)
+        root, width = math.sqrt(log(t)), 1.0 / math.sqrt(pulls)
+        return mean + root * width * math.sqrt(min(0.25, variance + math.sqrt(2.0) * root * width))
+
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         low, high = reward_interval(problem)
-        super().__init__(problem, streams, tie)
-        self.low, self.scale = low, 1.0 / ((high - low) or 1.0)
-        self.variance, self.width, self.square_sum = (np.zeros_like(self.mean) for _ in range(3))
-
-    def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index, for rewards rescaled to [0, 1]."""
-        tuned_indices(self.mean, self.variance, self.width, math.sqrt(log(t)), out)
-
-    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        reward = (reward - self.low) * self.scale
-        update_means(self.mean, self.pulls, self.reward_sum, action, reward, lanes)
-        refresh(self.variance, self.width, self.square_sum, self.mean, self.pulls, action, reward, lanes)
+        super().__init__(problem, streams, tie, {}, shift=low, factor=1.0 / ((high - low) or 1.0))

@@ -17,52 +17,20 @@ from __future__ import annotations
 
 import math
 
-import numpy as np
-
-from bandits.numerics.kernels import kernel, lane_of, log, place
+from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie, update_means
+from ._formula import FormulaPolicy
+from ._index import Tie
 from ._rewards import reward_interval
 
 __all__ = ["UCBV"]
 
 
-@kernel
-def bernstein_indices(
-    mean: FloatArray, error: FloatArray, rate: FloatArray, root: float, slope: float, out: FloatArray
-) -> None:
-    """``mean + root * error + slope * rate``, where error is sqrt(variance / pulls) and rate is 1 / pulls: (K, B)."""
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            out[k, b] = mean[k, b] + root * error[k, b] + slope * rate[k, b]
-
-
-@kernel
-def refresh(
-    error: FloatArray,
-    rate: FloatArray,
-    square_sum: FloatArray,
-    mean: FloatArray,
-    pulls: FloatArray,
-    action: IntArray,
-    reward: FloatArray,
-    lanes: IntArray | None,
-) -> None:
-    """Recompute sqrt(variance / pulls) and 1 / pulls for the arm that was played."""
-    for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
-        total = square_sum[a, b] + reward[i] * reward[i]
-        variance = total / pulls[a, b] - mean[a, b] * mean[a, b]
-        square_sum[a, b] = total
-        rate[a, b] = 1.0 / pulls[a, b]
-        error[a, b] = np.sqrt((variance if variance > 0.0 else 0.0) * rate[a, b])
-
-
 @register_agent("ucb_v", source="Audibert, Munos and Szepesvari (2009), eq. (2)")
-class UCBV(IndexPolicy):
+class UCBV(FormulaPolicy):
     """Optimism from the empirical Bernstein inequality.
 
     Args:
@@ -73,23 +41,16 @@ class UCBV(IndexPolicy):
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
+    @staticmethod
+    def formula(mean: float, pulls: float, square_sum: float, t: float, *, zeta: float, bias: float) -> float:
+        variance, rate = max(square_sum / pulls - mean * mean, 0.0), 1.0 / pulls
+        return mean + math.sqrt(2.0 * zeta * log(t)) * math.sqrt(variance * rate) + bias * log(t) * rate
+
     def __init__(
         self, problem: Problem, streams: Streams, *, zeta: float = 1.0, c: float = 1.0, tie: Tie = "first"
     ) -> None:
         for name, value in (("zeta", zeta), ("c", c)):
-            if not 0 < value < np.inf:
+            if not 0 < value < math.inf:
                 raise ValueError(f"{name} must be positive, got {value}: 1 is the usual choice")
-        self.low, high = reward_interval(problem)
-        super().__init__(problem, streams, tie)
-        self.zeta, self.bias = zeta, 3.0 * c * (high - self.low) * zeta
-        self.error, self.rate, self.square_sum = (np.zeros_like(self.mean) for _ in range(3))
-
-    def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index, for rewards that start at 0."""
-        root = math.sqrt(2.0 * self.zeta * log(t))
-        bernstein_indices(self.mean, self.error, self.rate, root, self.bias * log(t), out)
-
-    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        reward = reward - self.low
-        update_means(self.mean, self.pulls, self.reward_sum, action, reward, lanes)
-        refresh(self.error, self.rate, self.square_sum, self.mean, self.pulls, action, reward, lanes)
+        low, high = reward_interval(problem)
+        super().__init__(problem, streams, tie, {"zeta": zeta, "bias": 3.0 * c * (high - low) * zeta}, shift=low)

@@ -38,6 +38,7 @@ __all__ = [
     "permute",
     "philox4x32",
     "uniform_at",
+    "uniform_of_round",
     "uniform_pair",
     "unit",
 ]
@@ -95,6 +96,13 @@ def block(key: Key, lane: Word, t: Word, slot: Word, kind: Word, attempt: Word) 
 def unit(word: Word) -> Word:
     """Uniform on the open interval (0, 1) from the upper 52 bits: ``(i + 1/2) / 2^52``."""
     return (float64(int64(word >> uint64(12))) + 0.5) * (1.0 / 4503599627370496.0)
+
+
+@inline
+def uniform_of_round(key: Key, lane: Word, t: Word, kind: Word) -> Word:
+    """The number of round t in a series of uniforms."""
+    even, odd = block(key, lane, t >> 1, 0, kind, 0)
+    return unit(odd if t & 1 else even)
 
 
 @inline

@@ -170,7 +170,7 @@ class Stream:
         self._blocks.clear()
 
     def _series(self, kind: int, t: int, fill: Callable[..., Any]) -> FloatArray:
-        _check(self.earliest <= t < 2**32, f"the first argument, round t, must lie in [{self.earliest}, 2^32)", t)
+        self._check_round(t)
         start, rows = self._blocks.get(kind, (-_ROUNDS, None))
         if rows is None or not start <= t < start + _ROUNDS:
             rows = empty((_ROUNDS, self.size)) if rows is None else rows
@@ -267,9 +267,13 @@ class Stream:
         _fill_permutations(out, self.key, t)
         return out
 
+    def _check_round(self, t: int) -> None:
+        if not self.earliest <= t < 2**32:
+            raise ValueError(f"the first argument, round t, must lie in [{self.earliest}, 2^32), got {t}")
+
     def _empty(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
         """Room for n slots of round t, if the counter has room for them: ``out``, or a new array."""
-        _check(self.earliest <= t < 2**32, f"the first argument, round t, must lie in [{self.earliest}, 2^32)", t)
+        self._check_round(t)
         _check(0 <= n <= 2**24, "a round has at most 2^24 slots", n)
         if out is None:
             return empty((n, self.size))

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 import numpy as np
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.correlations import correlated, positions_in_a_row, root_of_correlations
 from bandits.numerics.kernels import kernel, place
-from bandits.numerics.streams import Stream, Streams
+from bandits.numerics.philox import NORMAL_SERIES, UNIFORM_SERIES, Key
+from bandits.numerics.streams import Stream, Streams, fill_normal_series, fill_uniform_series
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 from bandits.theory.best_arm import fewest_samples
 
@@ -23,6 +25,8 @@ __all__ = [
     "smooth_means",
     "uniform_means",
 ]
+
+_ROUNDS_AHEAD = 8  # whose noise is drawn at once
 
 Prior = tuple[Callable[..., FloatArray], tuple[float, ...]]  # draws means (K, B), and its usual numbers
 
@@ -164,6 +168,24 @@ def bernoulli_round(
         regret[b] = gaps[a, b * per_lane]
 
 
+@kernel
+def draw_and_play(
+    means: FloatArray, gaps: FloatArray, sd: FloatArray, key: Key, noise: FloatArray, since: IntArray,
+    t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Play a round of Gaussian arms, or Bernoulli ones if sd is empty; noise is that of the rounds from since[0] on."""
+    if not since[0] <= t < since[0] + len(noise):
+        since[0] = t - t % 2  # two rounds share a block of the generator
+        if sd.size:
+            fill_normal_series(noise, key, since[0], NORMAL_SERIES)
+        else:
+            fill_uniform_series(noise, key, since[0], UNIFORM_SERIES)
+    if sd.size:
+        gaussian_round(means, gaps, sd, action, noise[t - since[0]], reward, regret)
+    else:
+        bernoulli_round(means, gaps, action, noise[t - since[0]], reward, regret)
+
+
 class Arms:
     """An environment of K independent arms that draws Gaussian or Bernoulli rewards and returns pseudo-regret.
 
@@ -181,6 +203,7 @@ class Arms:
     def __init__(self, streams: Streams, means: FloatArray, sd: FloatArray | None) -> None:
         self._noise = streams.reward
         self._feedback = Feedback(empty(streams.size), empty(streams.size))
+        self._ahead = empty((_ROUNDS_AHEAD, streams.size)), np.full(1, -_ROUNDS_AHEAD)  # for `draw_and_play`
         self.sd = sd
         self.set_means(means)
 
@@ -211,6 +234,10 @@ class Arms:
         else:
             gaussian_round(self.means, self.gaps, self.sd, action, self._noise.normal(t), out.reward, out.regret)
         return out
+
+    def round_kernel(self) -> partial[None]:
+        sd = np.empty(0) if self.sd is None else self.sd
+        return partial(draw_and_play, self.means, self.gaps, sd, self._noise.key, *self._ahead)
 
 
 class SteadyArms(Arms):

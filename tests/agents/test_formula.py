@@ -49,6 +49,17 @@ def test_a_formula_sees_the_variance_of_all_rewards_so_far():
     assert out[:, 0] == pytest.approx([np.var([0.25, 1.0, 0.0]), np.var([0.5, 0.75]), 0.0])
 
 
+def test_rewards_of_one_arm_that_arrive_together_count_one_after_the_other():
+    @index_policy
+    def spread(variance):
+        return variance
+
+    player, rewards, out = spread(COINS, Streams(seed=0, size=2)), np.array([0.25, 1.0, 0.0]), np.empty((3, 2))
+    player.learn_each(4, np.zeros(3, dtype=np.int64), rewards, np.ones(3, dtype=np.int64))
+    player.index(5, out)
+    assert out[0].tolist() == pytest.approx([0.0, np.var(rewards)])
+
+
 def test_arms_without_a_reward_come_first_unless_the_formula_knows_what_they_are_worth():
     def optimist(mean, pulls, *, prior: float = 0.4):
         return (prior + mean * pulls) / (1.0 + pulls)

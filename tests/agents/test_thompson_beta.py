@@ -80,7 +80,7 @@ def test_the_largest_sample_has_its_law_given_the_arm(name):
 
 def test_late_posteriors_are_thinned():
     it = posed("late", 10_000)
-    n_full, n_candidates = it._race._screen(1, it.shapes, it.mean, it.log_norm)
+    n_full, n_candidates = (kernels := it.round_kernels(1)).act(1, kernels.action)
     assert 0 < n_candidates < 5_000
     assert n_full < 10_000  # of 90 000 pairs
 

@@ -1,0 +1,126 @@
+"""The compiled loop plays as the plain one does, and stands back where it would skip somebody's code."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import numpy as np
+import pytest
+
+from bandits import Feedback, Streams, agent, environment
+from bandits.agents.stochastic.kl_ucb import KLUCB
+from bandits.agents.stochastic.thompson_beta import ThompsonBeta
+from bandits.agents.stochastic.ucb1 import UCB1
+from bandits.environments.stochastic.bernoulli import Bernoulli
+from bandits.errors import PlayError
+from bandits.numerics.kernels import kernel
+from bandits.protocol import RoundKernels
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+from bandits.simulation.loop import play
+
+COINS = environment("bernoulli", means=[0.3, 0.6, 0.55, 0.1, 0.5])
+NOISY = environment("gaussian", prior="normal", n_arms=4, sd=[1.0, 0.5, 2.0, 1.0])
+CHECKPOINTS = (1, 7, 8, 33, 1500)  # stretches begin in odd and even rounds, and one outgrows the table of UCB1
+
+
+@pytest.mark.parametrize(
+    ("player", "arms"),
+    [
+        (agent("ucb1"), COINS),
+        (agent("ucb_alpha"), NOISY),
+        (agent("ucb_v"), COINS),
+        (agent("moss"), NOISY),
+        (agent("moss", anytime=True), COINS),
+        (agent("kl_ucb", c=3.0), COINS),
+        (agent("kl_ucb", c=3.0), NOISY),
+        (agent("bayes_ucb", c=1.0), COINS),
+        (agent("bayes_ucb", c=1.0), NOISY),
+        (agent("thompson_beta"), COINS),
+        (agent("thompson_gaussian"), NOISY),
+    ],
+    ids=lambda spec: spec.name,
+)
+def test_the_log_has_the_same_bits_without_the_rounds_in_python(player, arms, monkeypatch):
+    cell = Cell(arms, player, 3, CHECKPOINTS, 20, ("pulls",))
+    plain = SimulationJob(cell, compiled=False).run(5, 9)
+    rounds = []
+    monkeypatch.setattr("bandits.environments.stochastic._arms.Arms.observe", lambda self, t: rounds.append(t))
+    assert SimulationJob(cell, compiled=True).run(5, 9).equals(plain)
+    assert len(rounds) <= 6  # until every arm was played
+
+
+@pytest.mark.parametrize(
+    ("player", "arms"),
+    [
+        (agent("ucb1", tie="random"), COINS),
+        (agent("kl_ucb", tie="random"), COINS),
+        (agent("bayes_ucb", tie="random"), COINS),
+        (agent("kl_ucb_plus"), COINS),
+        (agent("thompson_beta", sampler="plain"), COINS),
+        (agent("ucb1"), COINS.late(delay=3)),
+        (agent("ucb1"), environment("drifting", n_arms=3)),
+    ],
+    ids=lambda spec: spec.label,
+)
+def test_what_has_no_kernels_plays_as_ever(player, arms):
+    cell = Cell(arms, player, 3, (200,), 4)
+    assert SimulationJob(cell, compiled=True).run(0, 4).equals(SimulationJob(cell, compiled=False).run(0, 4))
+
+
+def regrets(make_agent, make_environment=Bernoulli, *, compiled):
+    arms = make_environment(Streams(1, 4), means=[0.3, 0.6, 0.55])
+    return play(arms, make_agent(arms.problem, Streams(1, 4)), size=4, checkpoints=[300], compiled=compiled)["regret"]
+
+
+class Timid(KLUCB):
+    def base(self, t):
+        return 10.0 * super().base(t)
+
+
+def patched(problem, streams):
+    player = UCB1(problem, streams)
+    player.update = lambda t, action, feedback: UCB1.update(player, t, action, Feedback(1.0 - feedback.reward, None))
+    return player
+
+
+class Turning(Bernoulli):
+    def observe(self, t):
+        if t == 100:
+            self.set_means(self.means[::-1])
+
+
+@pytest.mark.parametrize(
+    "pair", [(Timid, Bernoulli), (patched, Bernoulli), (UCB1, Turning)], ids=["class", "object", "arms"]
+)
+def test_a_method_that_somebody_has_replaced_is_called(pair):
+    np.testing.assert_array_equal(regrets(*pair, compiled=True), regrets(*pair, compiled=False))
+
+
+def test_thompson_sampling_counts_fractions_of_a_success_as_in_the_plain_loop():
+    problem = Bernoulli(Streams(1, 50), means=[0.3, 0.6]).problem
+    plain, compiled = (ThompsonBeta(problem, Streams(1, 50)) for _ in range(2))
+    action, reward = np.arange(50) % 2, np.linspace(0.0, 1.0, 50)
+    for t in (1, 2):
+        plain.learn_each(t, action, reward)
+        compiled.round_kernels(t).learn(t, action, reward.copy(), None)
+    np.testing.assert_array_equal(compiled.shapes, plain.shapes)
+
+
+@kernel
+def count_up(t, action):
+    action.fill(t)
+
+
+@kernel
+def learn_nothing(t, action, reward, lanes):
+    pass
+
+
+def test_a_kernel_that_chooses_no_arm_is_stopped():
+    class Wild(UCB1):
+        def round_kernels(self, last):
+            return RoundKernels(partial(count_up), partial(learn_nothing), np.zeros(4, dtype=np.int64))
+
+    with pytest.raises(PlayError, match=r"arm 3, expected 0\.\.2"):
+        regrets(Wild, compiled=True)
