@@ -1,12 +1,13 @@
-"""Instances of the information program: worked ones with their values, and random ones; and a test of allocations."""
+"""Instances of the information program: worked ones with their values, and random ones; and tests of solutions."""
 
 from __future__ import annotations
 
 import math
 
 import numpy as np
+import pytest
 
-from bandits.theory.information_lp import precisions
+from bandits.theory.information_lp import lower_bound, precisions
 
 INF = math.inf
 
@@ -125,3 +126,19 @@ def check_feasible(means, sigma, c, tolerance=1e-9):
     open_rows = p[best] == 0
     assert (c >= 0).all()
     assert ((c @ p)[open_rows] * gap[open_rows] ** 2 / 2 >= 1 - tolerance).all()
+
+
+def check_certificate(means, sigma):
+    """Primal and dual are feasible, of equal value, and complementary."""
+    found, p = lower_bound(means, sigma), precisions(sigma)
+    check_feasible(means, sigma, found.allocation)
+    best, gap = means.argmax(), means.max() - means
+    need = 2 / np.where(np.arange(gap.size) == best, np.delete(gap, best).min(), gap) ** 2
+    assert gap @ found.allocation == pytest.approx(found.value, rel=1e-12, abs=0)
+    assert found.dual @ need == pytest.approx(found.value, rel=1e-8, abs=0)
+    earned = p @ found.dual
+    others = np.arange(gap.size) != best
+    assert (found.dual >= 0).all()
+    assert (earned[others] <= gap[others] * (1 + 1e-8)).all()
+    played = found.allocation * gap > 1e-6 * found.value
+    assert earned[played] == pytest.approx(gap[played], rel=1e-5, abs=0)

@@ -28,15 +28,10 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
     scaled = np.ascontiguousarray(matrix * row_scale[:, None] * column_scale)
     lower, rates = np.concatenate([np.zeros(n), need * row_scale]), np.concatenate([cost * column_scale, np.zeros(m)])
     unit = power_of_2(lower.max())
-    c, y = np.zeros(n), np.zeros(m)
-    tableau, age = np.empty((m, n)), np.array([-1, 0])
-    basic, nonbasic = np.empty(m, dtype=np.uint32), np.empty(n, dtype=np.uint32)
-    scratch = np.empty(m + n), np.empty(m), np.empty(n), np.empty(max(m, n))
-    transposed = np.ascontiguousarray(scaled.T)
-    status = simplex.solve(scaled, transposed, tableau, basic, nonbasic, age, lower / unit, rates, *scratch, c, y)
-    if status == simplex.FAILED:
+    work, age = simplex.new_work(m, n), np.array([-1, 0])
+    if simplex.solve(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
         return None
-    return c * column_scale * unit, y * row_scale
+    return work.c * column_scale * unit, work.y * row_scale
 
 
 def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
@@ -51,9 +46,9 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
     for scale in (rates.max(axis=1), need):
         scaled, wanted = rates / scale[:, None], need / scale
         unit = np.median(wanted)
-        found = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
-        if found.status == 0:
-            c, y = np.maximum(found.x, 0.0) * unit, np.maximum(-found.ineqlin.marginals, 0.0)
+        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
+        if result.status == 0:
+            c, y = np.maximum(result.x, 0.0) * unit, np.maximum(-result.ineqlin.marginals, 0.0)
             with np.errstate(divide="ignore", invalid="ignore"):
                 c, y = c / min(1.0, (scaled @ c / wanted).min()), y / max(1.0, (y @ scaled).max())  # feasible, both
             if abs(c.sum() - y @ wanted) <= _TOLERANCE * c.sum() < math.inf:

@@ -8,7 +8,7 @@ sigma is infinite. With gaps D and best arm i*, every consistent policy has ``li
 
 and c[i] ln T plays of arm i are what the bound spends on it. Plays of i* are free, so only arms that it does not see
 ask for anything. The dual, ``max sum_j b[j] y[j]`` subject to ``sum_j P[i, j] y[j] <= D[i]``, prices each arm's
-information and certifies the answer.
+information and certifies the solution.
 
 Where the best arm sees itself this program is the exact Graves-Lai constant. Where it does not, an alternative may
 lower i* and raise j together, and the exact constraints are ``1 / w[j] + 1 / w[i*] <= D[j]^2 / 2`` with
@@ -89,8 +89,7 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> Inform
     Raises:
         ValueError: A shape or an entry is wrong.
     """
-    if kind not in ("lp", "graves_lai"):
-        raise ValueError(f"kind must be 'lp' or 'graves_lai', got {kind!r}")
+    _check_kind(kind)
     mean = _check_means(means)
     precision, sd_unit = _scaled_precisions(sigma, mean.size)
     n = mean.size
@@ -156,9 +155,8 @@ class WarmSimplex:
     Each lane keeps the tableau of its last program, so that a new estimate mostly costs a check and rarely a step. What
     a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps
     of the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that nobody sees are
-    left out, as are those that somebody sees without noise, for whom one play is enough. Every answer is checked
-    against its dual; where the check fails, the lane starts afresh, then asks HiGHS, then exact
-    arithmetic.
+    left out, as are those that somebody sees without noise, for whom one play is enough. Every solution is checked
+    against its dual; where the check fails, the lane starts afresh, then asks HiGHS, then exact arithmetic.
 
     Args:
         precision: ``1 / sigma^2``, shape (K, K), row played, column seen.
@@ -181,8 +179,7 @@ class WarmSimplex:
             raise ValueError(f"precision[{i}, {j}] = {precision[i, j]:g}, expected at least 0")
         if not 0 < gap_floor < 1:
             raise ValueError(f"gap_floor must lie strictly between 0 and 1, got {gap_floor}")
-        if kind not in ("lp", "graves_lai"):
-            raise ValueError(f"kind must be 'lp' or 'graves_lai', got {kind!r}")
+        _check_kind(kind)
         k = precision.shape[0]
         self.solves = self.restarts = self.rescued = 0
         self._precision, self._gap_floor, self._exact = precision, gap_floor, kind == "graves_lai"
@@ -220,7 +217,7 @@ class WarmSimplex:
         status = self._status[: lanes.size]
         worst = simplex_batch.solve_lanes(self._program, self.state, means, lanes, allocation, status)
         self.solves += lanes.size
-        if worst == simplex.ANSWERED:
+        if worst == simplex.SOLVED:
             return
         if worst == simplex.INVALID:
             lane = lanes[status == simplex.INVALID][0]
@@ -240,13 +237,16 @@ class WarmSimplex:
 
 
 class _Exploration:
-    """The program of one instance, without the rows that free plays satisfy and the columns of free plays."""
+    """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
+
+    `simplex_batch` bisects, too. This is in Python because any step may need HiGHS, which compiled code cannot call.
+    """
 
     def __init__(self, precision: FloatArray, gap: FloatArray, free: Any, wanted: Any = True) -> None:
         finite = np.isfinite(precision).all(axis=0)
         seen = (precision[free] > 0).any(axis=0)
         several = int(free.sum()) > 1
-        self.gap, self.least, self.seen = gap, float(gap[~free].min()), seen
+        self.gap, self.least = gap, float(gap[~free].min())
         self.rows = np.flatnonzero(finite & ~seen & ~(free if several else np.False_) & wanted)
         self.columns = np.flatnonzero(~free)
         self.leader = int(free.argmax())
@@ -263,19 +263,19 @@ class _Exploration:
 
     def exact(self) -> tuple[FloatArray, FloatArray]:
         """Allocation and dual of the Graves-Lai program of a leader that does not see itself."""
-        slope, answer = self._at(0.0)
-        if answer is not None and slope >= 0.0:
-            return answer
+        slope, solution = self._at(0.0)
+        if solution is not None and slope >= 0.0:
+            return solution
         left, right = -37.0, 37.0  # u = (1 + e^s) 2 / Dmin^2: from the smallest double above 1 to 1e16
         below: _Point | None = None
         above: _Point | None = None
         for _ in range(60):
             middle = 0.5 * (left + right)
-            found = self._at(math.exp(middle))
-            if found[0] < 0.0:
-                left, below = middle, found
+            point = self._at(math.exp(middle))
+            if point[0] < 0.0:
+                left, below = middle, point
             else:
-                right, above = middle, found
+                right, above = middle, point
         return _mix(below, above)
 
     def _at(self, growth: float) -> _Point:
@@ -293,16 +293,16 @@ class _Exploration:
 
     def _solve(self) -> tuple[FloatArray, FloatArray]:
         need, cost = self.need[self.rows], self.gap[self.columns]
-        found = solve_simplex(self.matrix, need, cost)
-        if found is None:
+        solution = solve_simplex(self.matrix, need, cost)
+        if solution is None:
             self.retries += 1
             self.solver = "highs" if self.solver == "simplex" else self.solver
-            found = solve_highs(self.matrix, need, cost)
-        if found is None:
+            solution = solve_highs(self.matrix, need, cost)
+        if solution is None:
             self.solver = "rational"
-            found = solve_rationally(self.matrix, need, cost)
+            solution = solve_rationally(self.matrix, need, cost)
         c, y = np.zeros(self.gap.size), np.zeros(self.gap.size)
-        c[self.columns], y[self.rows] = found
+        c[self.columns], y[self.rows] = solution
         return c, y
 
 
@@ -315,6 +315,11 @@ def _mix(below: _Point | None, above: _Point | None) -> tuple[FloatArray, FloatA
     assert first[1] is not None and last[1] is not None
     (c_first, y_first), (c_last, y_last) = first[1], last[1]
     return c_last + share * (c_first - c_last), y_last + share * (y_first - y_last)
+
+
+def _check_kind(kind: str) -> None:
+    if kind not in ("lp", "graves_lai"):
+        raise ValueError(f"kind must be 'lp' or 'graves_lai', got {kind!r}")
 
 
 def _check_means(means: ArrayLike) -> FloatArray:

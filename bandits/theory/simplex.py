@@ -11,11 +11,13 @@ products with the part of the tableau that matters, and an exchange of two varia
     price of a non-basic one      d[q] = cost[nonbasic[q]] + sum_i cost[basic[i]] * tableau[i, q]    at least 0
 
 While some x falls short, dual simplex steps; then primal steps while some d is negative. Where both are so at first,
-the costs are raised until the x are in order. Prices of the loads solve the dual program, and every answer is checked
+the costs are raised until the x are in order. Prices of the loads solve the dual program, and every solution is checked
 against that certificate.
 """
 
 from __future__ import annotations
+
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -25,15 +27,40 @@ from ..numerics.kernels import copy_matrix, copy_vector, inline, kernel
 
 LabelArray = NDArray[np.uint32]  # unsigned: an index that cannot be negative needs no check for it
 
-__all__ = ["ANSWERED", "FAILED", "INVALID", "RESTARTED", "LabelArray", "solve"]
+__all__ = ["FAILED", "INVALID", "RESTARTED", "SOLVED", "LabelArray", "Work", "new_work", "solve"]
 
-ANSWERED, RESTARTED, FAILED, INVALID = 0, 1, 2, 3
+SOLVED, RESTARTED, FAILED, INVALID = 0, 1, 2, 3
 
 _TOLERANCE = 1e-9  # of the certificate: relative, per row of the primal and of the dual program, and of their gap
 _ROUNDING = 1e-12  # what counts as rounding in a sum, relative to the sum of the magnitudes
 _SMALLEST_PIVOT = 1e-11  # the matrix is scaled so that the largest entries are about 1
 _CANCELLED = 1e-13  # an entry that a step leaves this much smaller than the step's term is rounding: it becomes 0
 _OLD = 256  # exchanges after which a tableau is built anew, against the growth of rounding errors
+
+
+class Work(NamedTuple):
+    """The arrays in which a program of m rows and n columns is solved.
+
+    Functions that take it are `inline`: a `kernel` would count references to every array in every call.
+    """
+
+    tableau: FloatArray  # (m, n)
+    basic: LabelArray  # (m,)
+    nonbasic: LabelArray  # (n,)
+    x: FloatArray  # values of the basic variables, (m,)
+    d: FloatArray  # prices of the others, (n,)
+    c: FloatArray  # the solution, (n,)
+    y: FloatArray  # that of the dual program, (m,)
+    rates: FloatArray  # the costs, raised while `descend` needs that, (m + n,)
+    scratch: FloatArray  # (max(m, n),)
+
+
+@kernel
+def new_work(m: int, n: int) -> Work:
+    """Arrays without content: the first `solve` in them needs a negative age."""
+    basic, nonbasic = np.empty(m, dtype=np.uint32), np.empty(n, dtype=np.uint32)
+    x, d, c, y = np.empty(m), np.empty(n), np.empty(n), np.empty(m)
+    return Work(np.empty((m, n)), basic, nonbasic, x, d, c, y, np.empty(m + n), np.empty(max(m, n)))
 
 
 @kernel
@@ -54,20 +81,13 @@ def exchange(tableau: FloatArray, p: int, q: int) -> None:
 
 
 @inline
-def write_values(
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    lower: FloatArray,
-    lowest: bool,
-    x: FloatArray,
-    weight: FloatArray,
-) -> int:
-    """Write the values x (m,) of the basic variables; ``weight`` (n,) is scratch.
+def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
+    """Write the values x of the basic variables.
 
     Returns:
         Row furthest below its bound by more than rounding, or the one of the lowest label; -1 where there is none.
     """
+    tableau, basic, nonbasic, x, weight = work.tableau, work.basic, work.nonbasic, work.x, work.scratch
     m, n = tableau.shape
     for i in range(m):
         x[i] = 0.0
@@ -90,20 +110,13 @@ def write_values(
 
 
 @inline
-def write_prices(
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    cost: FloatArray,
-    lowest: bool,
-    d: FloatArray,
-    weight: FloatArray,
-) -> int:
-    """Write the prices d (n,) of the non-basic variables; ``weight`` (m,) is scratch.
+def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
+    """Write the prices d of the non-basic variables.
 
     Returns:
         Column of the most negative price beyond rounding, or the one of the lowest label; -1 where there is none.
     """
+    tableau, basic, nonbasic, d, weight = work.tableau, work.basic, work.nonbasic, work.d, work.scratch
     m, n = tableau.shape
     for q in range(n):
         d[q] = cost[nonbasic[q]]
@@ -152,33 +165,24 @@ def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: F
     return p
 
 
-@kernel
-def descend(
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    lower: FloatArray,
-    cost: FloatArray,
-    rates: FloatArray,
-    x: FloatArray,
-    d: FloatArray,
-    weight: FloatArray,
-) -> int:
+@inline
+def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
     """Exchange until optimal and return how often, or -1: no solution, or none found in a sensible number of steps.
 
     Where values and prices are both out of bounds, the costs are shifted so that no price is negative until the values
     are in order. Largest coefficient first; Bland's rule in the second half of the steps, against cycling.
     """
+    tableau, basic, nonbasic, d, rates = work.tableau, work.basic, work.nonbasic, work.d, work.rates
     limit = 20 * (basic.size + nonbasic.size) + 20
     copy_vector(cost, rates)
     is_shifted = False
     for step in range(limit):
         lowest = 2 * step >= limit
-        p = write_values(tableau, basic, nonbasic, lower, lowest, x, weight)
+        p = write_values(work, lower, lowest)
         if p < 0 and is_shifted:
             copy_vector(cost, rates)
             is_shifted = False
-        q = write_prices(tableau, basic, nonbasic, rates, lowest, d, weight)
+        q = write_prices(work, rates, lowest)
         if p < 0 and q < 0:
             return step
         if p >= 0:
@@ -188,35 +192,22 @@ def descend(
                 is_shifted = True
             q = find_entering(tableau, nonbasic, d, p, lowest)
         else:
-            p = find_leaving(tableau, basic, lower, x, q, lowest)
+            p = find_leaving(tableau, basic, lower, work.x, q, lowest)
         if p < 0 or q < 0:
             break
         exchange(tableau, p, q)
-        label = basic[p]
-        basic[p] = nonbasic[q]
-        nonbasic[q] = label
+        basic[p], nonbasic[q] = nonbasic[q], basic[p]
     return -1
 
 
 @inline
-def certified(
-    matrix: FloatArray,
-    transposed: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    lower: FloatArray,
-    cost: FloatArray,
-    x: FloatArray,
-    d: FloatArray,
-    load: FloatArray,
-    c: FloatArray,
-    y: FloatArray,
-) -> bool:
+def certified(matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, work: Work) -> bool:
     """Write solution c (n,) and dual y (m,), and say whether they prove each other, computed from the matrix itself.
 
     Columns of cost 0 are free: they are left out of c, and no row with a need may have an entry there.
     """
     m, n = matrix.shape
+    c, y, load = work.c, work.y, work.scratch
     good, spent, earned = True, 0.0, 0.0
     for i in range(n):
         c[i] = 0.0
@@ -224,9 +215,9 @@ def certified(
         y[j] = 0.0
         load[j] = 0.0
     for i in range(m):
-        label = basic[i]
+        label = work.basic[i]
         if cost[label] > 0.0:
-            plays = max(x[i], 0.0)
+            plays = max(work.x[i], 0.0)
             c[label] = plays
             spent += cost[label] * plays
             for j in range(m):
@@ -236,9 +227,9 @@ def certified(
     for i in range(n):
         load[i] = 0.0
     for q in range(n):
-        label = nonbasic[q]
+        label = work.nonbasic[q]
         if lower[label] > 0.0:
-            rate = max(d[q], 0.0)
+            rate = max(work.d[q], 0.0)
             j = label - n
             y[j] = rate
             earned += lower[label] * rate
@@ -260,41 +251,28 @@ def start(matrix: FloatArray, tableau: FloatArray, basic: LabelArray, nonbasic: 
         nonbasic[q] = q
 
 
-@kernel
+@inline
 def solve(
-    matrix: FloatArray,
-    transposed: FloatArray,
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    age: IntArray,
-    lower: FloatArray,
-    cost: FloatArray,
-    rates: FloatArray,
-    x: FloatArray,
-    d: FloatArray,
-    weight: FloatArray,
-    c: FloatArray,
-    y: FloatArray,
+    matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, age: IntArray, work: Work
 ) -> int:
     """Solve one program from where the last one ended, or from the start where ``age[0]`` is negative or large.
 
-    ``age`` counts exchanges since the start, and in age[1] all of them.
+    ``age[0]`` counts exchanges since the start, and ``age[1]`` all of them. ``lower`` and ``cost`` are by label.
 
     Returns:
-        ANSWERED, RESTARTED where only a fresh start gave a certified answer, or FAILED.
+        SOLVED, RESTARTED where only a fresh start gave a certified solution, or FAILED.
     """
     for attempt in range(2):
         cold = attempt == 1 or age[0] < 0 or age[0] > _OLD
         if cold:
-            start(matrix, tableau, basic, nonbasic)
+            start(matrix, work.tableau, work.basic, work.nonbasic)
             age[0] = 0
-        steps = descend(tableau, basic, nonbasic, lower, cost, rates, x, d, weight)
+        steps = descend(work, lower, cost)
         if steps >= 0:
             age[0] += steps
             age[1] += steps
-            if certified(matrix, transposed, basic, nonbasic, lower, cost, x, d, weight, c, y):
-                return ANSWERED if attempt == 0 else RESTARTED
+            if certified(matrix, transposed, lower, cost, work):
+                return SOLVED if attempt == 0 else RESTARTED
         if cold:
             break
     age[0] = -1

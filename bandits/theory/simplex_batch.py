@@ -3,6 +3,9 @@
 Most estimates leave the basis of the last program optimal. So lanes are first rechecked, all of a block side by side:
 the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The others
 follow one by one. Sums run in the same order for every lane, so what a lane gets does not depend on its neighbours.
+
+That is why `recheck` repeats the sums and the certificate of `simplex`: here the lane is the inner loop, which
+vector instructions need. Exchanges differ from lane to lane, and cannot be done so.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ import numpy as np
 
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import copy_matrix, copy_vector, exp, kernel
-from .simplex import ANSWERED, FAILED, INVALID, LabelArray, solve
+from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve
 
 __all__ = ["Program", "State", "new_state", "solve_lanes"]
 
@@ -45,6 +48,18 @@ class State(NamedTuple):
     basic: LabelArray
     nonbasic: LabelArray
     age: IntArray
+
+
+class Block(NamedTuple):
+    """The programs of W lanes side by side, and what `recheck` finds for them."""
+
+    gap: FloatArray  # (K, W); that of the leader is the least of the others
+    lower: FloatArray  # 0 for the plays, then the needs, (2 K, W)
+    cost: FloatArray  # of the plays, then 0 for the loads, (2 K, W)
+    leader: LabelArray  # (W,)
+    floor: FloatArray  # smallest gap allowed, not finite where the means are not, (W,)
+    solution: FloatArray  # the allocation, then its dual: 0 where a variable is not basic, or free, (2 K, W)
+    proved: FloatArray  # 1 where that is optimal, else 0, (W,)
 
 
 def new_state(n_arms: int, size: int) -> State:
@@ -102,22 +117,11 @@ def blind_slope(
 
 
 @kernel
-def prepare(
-    program: Program,
-    mean: FloatArray,
-    gap: FloatArray,
-    lower: FloatArray,
-    cost: FloatArray,
-    leader: LabelArray,
-    least: FloatArray,
-    floor: FloatArray,
-) -> None:
-    """Write gaps (K, W), needs and costs (2 K, W), leaders and least gaps (W,) of a block from its means (K, W).
-
-    ``floor`` is scratch, except that it is not finite where the means are not.
-    """
+def prepare(program: Program, mean: FloatArray, block: Block) -> None:
+    """Write the programs of a block from its means, (K, W)."""
+    gap, lower, cost, leader, floor = block.gap, block.lower, block.cost, block.leader, block.floor
     k, width = gap.shape
-    top, low = np.empty(width), np.empty(width)
+    top, low, least = np.empty(width), np.empty(width), np.empty(width)
     for s in range(width):
         low[s] = top[s] = mean[0, s]
         leader[s] = 0
@@ -150,24 +154,11 @@ def prepare(
 
 
 @kernel
-def recheck(
-    program: Program,
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    lower: FloatArray,
-    cost: FloatArray,
-    x: FloatArray,
-    d: FloatArray,
-    bound: FloatArray,
-    rate: FloatArray,
-    answer: FloatArray,
-    good: FloatArray,
-) -> None:
-    """Write the basic solution that each lane's last tableau gives now, and in ``good`` 1 if it is proved.
-
-    answer (2 K, W) has the allocation, then its dual: zero where a variable is not basic, or free.
-    """
+def recheck(program: Program, state: State, number: int, block: Block, scratch: FloatArray) -> None:
+    """Write the basic solution that each lane's last tableau gives now, and if it is proved; scratch is (4, K, W)."""
+    tableau, basic, nonbasic = state.tableau[number], state.basic[number], state.nonbasic[number]
+    lower, cost, solution, proved = block.lower, block.cost, block.solution, block.proved
+    x, d, bound, rate = scratch[0], scratch[1], scratch[2], scratch[3]
     k, width = x.shape
     for i in range(k):
         for s in range(width):
@@ -186,85 +177,66 @@ def recheck(
             x[i, s] = x[i, s] if (rate[i, s] > 0.0) & (x[i, s] > 0.0) else 0.0
             d[i, s] = d[i, s] if (bound[i, s] > 0.0) & (d[i, s] > 0.0) else 0.0
         for s in range(width):
-            answer[basic[i, s], s] = x[i, s]
-            answer[nonbasic[i, s], s] = d[i, s]
+            solution[basic[i, s], s] = x[i, s]
+            solution[nonbasic[i, s], s] = d[i, s]
     spent, earned, load, price = np.zeros(width), np.zeros(width), np.empty(width), np.empty(width)
     for s in range(width):
-        good[s] = 1.0
+        proved[s] = 1.0
     for j in range(k):
         for s in range(width):
-            spent[s] += cost[j, s] * answer[j, s]
-            earned[s] += lower[k + j, s] * answer[k + j, s]
+            spent[s] += cost[j, s] * solution[j, s]
+            earned[s] += lower[k + j, s] * solution[k + j, s]
             load[s] = 0.0
             price[s] = 0.0
         for i in range(k):
             there, back = program.matrix[j, i], program.matrix[i, j]
             if there != 0.0:
                 for s in range(width):
-                    load[s] += there * answer[i, s]
+                    load[s] += there * solution[i, s]
             if back != 0.0:
                 for s in range(width):
-                    price[s] += back * answer[k + i, s]
+                    price[s] += back * solution[k + i, s]
         for s in range(width):
             fed = load[s] >= lower[k + j, s] * (1.0 - _CLOSE)
             fair = (price[s] <= cost[j, s] * (1.0 + _CLOSE)) | (cost[j, s] == 0.0)
-            good[s] = good[s] if fed & fair else 0.0
+            proved[s] = proved[s] if fed & fair else 0.0
     for s in range(width):
-        good[s] = good[s] if abs(spent[s] - earned[s]) <= _CLOSE * spent[s] else 0.0
+        proved[s] = proved[s] if abs(spent[s] - earned[s]) <= _CLOSE * spent[s] else 0.0
 
 
 @kernel
-def solve_lane(
-    program: Program,
-    state: State,
-    block: int,
-    w: int,
-    age: IntArray,
-    leader: int,
-    gap: FloatArray,
-    least: float,
-    lower: FloatArray,
-    cost: FloatArray,
-    tableau: FloatArray,
-    basic: LabelArray,
-    nonbasic: LabelArray,
-    rates: FloatArray,
-    x: FloatArray,
-    d: FloatArray,
-    c: FloatArray,
-    y: FloatArray,
-    weight: FloatArray,
-) -> int:
-    """Solve one lane's program, from gaps (K,), needs and costs (2 K,), and keep its tableau: c is the solution.
+def solve_lane(program: Program, state: State, lane: int, block: Block, work: Work) -> int:
+    """Solve the program of one lane of a block in ``work``, and keep its tableau.
 
     Where the leader does not see itself, and the program is to be exact, its information is bisected.
     """
+    number, s = divmod(lane, block.leader.size)
+    gap, lower, cost = block.gap[:, s].copy(), block.lower[:, s].copy(), block.cost[:, s].copy()
+    leader, age = block.leader[s], state.age[lane]
+    least = gap[leader]
     blind = program.exact and program.unseen[leader, leader] > 0.0
     open_row, row_scale = program.unseen[leader], program.row_scale
     if age[0] >= 0:
-        copy_matrix(state.tableau[block, :, :, w], tableau)
-        copy_vector(state.basic[block, :, w], basic)
-        copy_vector(state.nonbasic[block, :, w], nonbasic)
-    answer, left, right = ANSWERED, -37.0, 37.0
+        copy_matrix(state.tableau[number, :, :, s], work.tableau)
+        copy_vector(state.basic[number, :, s], work.basic)
+        copy_vector(state.nonbasic[number, :, s], work.nonbasic)
+    status, left, right = SOLVED, -37.0, 37.0
     for step in range(1 + _BISECTIONS if blind else 1):  # the first at the least information that the leader can have
         growth = exp(0.5 * (left + right)) if step else 0.0
         if blind and not write_blind_needs(growth, leader, gap, least, open_row, row_scale, lower):
             continue
-        found = solve(
-            program.matrix, program.transposed, tableau, basic, nonbasic, age, lower, cost, rates, x, d, weight, c, y
-        )
-        answer = max(answer, found)
-        falls = blind and blind_slope(growth, leader, least, row_scale, lower, y) < 0.0
-        if answer == FAILED or (step == 0 and not falls):
+        status = max(status, solve(program.matrix, program.transposed, lower, cost, age, work))
+        falls = blind and blind_slope(growth, leader, least, row_scale, lower, work.y) < 0.0
+        if status == FAILED or (step == 0 and not falls):
             break
         if step and falls:
             left = 0.5 * (left + right)
         elif step:
             right = 0.5 * (left + right)
-    copy_matrix(tableau, state.tableau[block, :, :, w])
-    copy_vector(basic, state.basic[block, :, w])
-    copy_vector(nonbasic, state.nonbasic[block, :, w])
-    return answer
+    copy_matrix(work.tableau, state.tableau[number, :, :, s])
+    copy_vector(work.basic, state.basic[number, :, s])
+    copy_vector(work.nonbasic, state.nonbasic[number, :, s])
+    return status
 
 
 @kernel
@@ -278,53 +250,45 @@ def solve_lanes(
     The worst status is returned.
     """
     k, width = program.matrix.shape[0], state.tableau.shape[3]
-    shape = (k, width)
-    mean, gap, lower, cost = np.empty(shape), np.empty(shape), np.zeros((2 * k, width)), np.zeros((2 * k, width))
-    xs, ds, bound, rate = np.empty(shape), np.empty(shape), np.empty(shape), np.empty(shape)
-    found = np.empty((2 * k, width))
-    least, floor, good, leader = np.empty(width), np.empty(width), np.zeros(width), np.empty(width, dtype=np.uint32)
-    tableau, basic, nonbasic = np.empty((k, k)), np.empty(k, dtype=np.uint32), np.empty(k, dtype=np.uint32)
-    x, d, c, y, weight, rates = np.empty(k), np.empty(k), np.empty(k), np.empty(k), np.empty(k), np.empty(2 * k)
-    first, worst = 0, ANSWERED
-    while first < lanes.size:
-        block = lanes[first] // width
-        start = block * width
-        last = first + 1
-        while last < lanes.size and lanes[last] // width == block:
-            last += 1
-        inside = min(width, means.shape[1] - start)
+    mean, scratch, work = np.empty((k, width)), np.empty((4, k, width)), new_work(k, k)
+    block = Block(
+        gap=np.empty((k, width)),
+        lower=np.zeros((2 * k, width)),
+        cost=np.zeros((2 * k, width)),
+        leader=np.empty(width, dtype=np.uint32),
+        floor=np.empty(width),
+        solution=np.empty((2 * k, width)),
+        proved=np.zeros(width),
+    )
+    prepared, worst = -1, SOLVED
+    for n in range(lanes.size):
+        lane = lanes[n]
+        if not 0 <= prepared * width <= lane < (prepared + 1) * width:
+            prepared = lane // width
+            inside = min(width, means.shape[1] - prepared * width)
+            for i in range(k):
+                for s in range(inside):
+                    mean[i, s] = means[i, prepared * width + s]
+                for s in range(inside, width):
+                    mean[i, s] = mean[i, 0]
+            prepare(program, mean, block)
+            if k <= _MOST_ARMS:
+                recheck(program, state, prepared, block, scratch)
+        s = lane - prepared * width
+        blind = program.exact and program.unseen[block.leader[s], block.leader[s]] > 0.0
+        status[n] = SOLVED
+        if block.proved[s] > 0.0 and not blind and block.floor[s] < np.inf and state.age[lane, 0] >= 0:
+            for i in range(k):
+                allocation[i, lane] = block.solution[i, s] * program.column_scale[i]
+            continue
+        finite = True
         for i in range(k):
-            for s in range(inside):
-                mean[i, s] = means[i, start + s]
-            for s in range(inside, width):
-                mean[i, s] = mean[i, 0]
-        prepare(program, mean, gap, lower, cost, leader, least, floor)
-        if k <= _MOST_ARMS:
-            recheck(
-                program, state.tableau[block], state.basic[block], state.nonbasic[block], lower, cost,
-                xs, ds, bound, rate, found, good,
-            )  # fmt: skip  # arguments in rows that belong together
-        for n in range(first, last):
-            lane = lanes[n]
-            s = lane - start
-            blind = program.exact and program.unseen[leader[s], leader[s]] > 0.0
-            status[n] = ANSWERED
-            if good[s] > 0.0 and not blind and floor[s] < np.inf and state.age[lane, 0] >= 0:
-                for i in range(k):
-                    allocation[i, lane] = found[i, s] * program.column_scale[i]
-                continue
-            finite = True
-            for i in range(k):
-                finite &= abs(mean[i, s]) < np.inf
-            if not finite:
-                status[n] = worst = INVALID
-                continue
-            status[n] = solve_lane(
-                program, state, block, s, state.age[lane], leader[s], gap[:, s].copy(), least[s], lower[:, s].copy(),
-                cost[:, s].copy(), tableau, basic, nonbasic, rates, x, d, c, y, weight,
-            )  # fmt: skip  # arguments in rows that belong together
-            worst = max(worst, status[n])
-            for i in range(k):
-                allocation[i, lane] = c[i] * program.column_scale[i]
-        first = last
+            finite &= abs(mean[i, s]) < np.inf
+        if not finite:
+            status[n] = worst = INVALID
+            continue
+        status[n] = solve_lane(program, state, lane, block, work)
+        worst = max(worst, status[n])
+        for i in range(k):
+            allocation[i, lane] = work.c[i] * program.column_scale[i]
     return worst

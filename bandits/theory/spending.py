@@ -18,13 +18,11 @@ __all__ = ["best_plan"]
 
 @kernel
 def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: FloatArray) -> int:
-    """Write the plan of each lane; returns the first whose program has no certified answer, or -1."""
+    """Write the plan of each lane; returns the first whose program has no certified solution, or -1."""
     n_arms, n = value.shape[0], cost.shape[0] + 1
-    matrix, transposed, tableau = np.empty((n_arms, n)), np.empty((n, n_arms)), np.empty((n_arms, n))
-    basic, nonbasic = np.empty(n_arms, dtype=np.uint32), np.empty(n, dtype=np.uint32)
-    lower, price, rates = np.zeros(n + n_arms), np.zeros(n + n_arms), np.empty(n + n_arms)
-    x, d, weight = np.empty(n_arms), np.empty(n), np.empty(max(n_arms, n))
-    dual, p, age = np.empty(n), np.empty(n_arms), np.zeros(2, dtype=np.int64)
+    matrix, transposed = np.empty((n_arms, n)), np.empty((n, n_arms))
+    lower, price = np.zeros(n + n_arms), np.zeros(n + n_arms)
+    work, age = simplex.new_work(n_arms, n), np.zeros(2, dtype=np.int64)
     for b in range(value.shape[1]):
         for k in range(n_arms):
             for j in range(n):
@@ -34,13 +32,10 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
         for j in range(n):
             price[j] = rate[j, b] if j < n - 1 else 1.0
         age[0] = -1
-        status = simplex.solve(
-            matrix, transposed, tableau, basic, nonbasic, age, lower, price, rates, x, d, weight, dual, p
-        )
-        if status == simplex.FAILED:
+        if simplex.solve(matrix, transposed, lower, price, age, work) == simplex.FAILED:
             return b
         for k in range(n_arms):
-            plan[k, b] = p[k]
+            plan[k, b] = work.y[k]
     return -1
 
 

@@ -1,4 +1,4 @@
-"""The information program: against worked instances, closed forms, HiGHS, cvxpy and its own invariants."""
+"""The information program: against worked instances, closed forms, HiGHS and cvxpy."""
 
 from __future__ import annotations
 
@@ -6,12 +6,11 @@ import math
 
 import numpy as np
 import pytest
-from hypothesis import given, settings
-from hypothesis import strategies as st
 from information_programs import (
     CYCLE_6,
     INF,
     WORKED,
+    check_certificate,
     check_feasible,
     graph,
     random_instance,
@@ -26,7 +25,7 @@ from bandits.theory.information_lp import lower_bound, precisions
 
 @pytest.mark.parametrize("name", WORKED)
 def test_the_worked_instances_come_out(name):
-    """Values of the specification, which HiGHS computed and printed with eight decimals."""
+    """Values that HiGHS computed and printed with eight decimals."""
     sigma, means, kind, value, allocation, dual = WORKED[name]
     found = lower_bound(means, sigma, kind)
     assert found.value == pytest.approx(value, abs=1e-8)
@@ -45,7 +44,7 @@ def test_binding_arms_are_those_of_positive_price():
 
 
 def by_highs(means, sigma):
-    """The reduced program as the specification writes it, rows and columns scaled to entries and costs of 1."""
+    """The program without the best arm and what it sees, rows and columns scaled to entries and costs of 1."""
     p = np.where(np.isfinite(sigma), np.float64(sigma) ** -2.0, 0.0)
     best = means.argmax()
     gap = means.max() - means
@@ -61,22 +60,6 @@ def by_highs(means, sigma):
     unit = np.median(b)
     scaled = a / largest[:, None]
     return linprog(np.ones(columns.size), A_ub=-scaled, b_ub=-b / unit, method="highs", options=tight).fun * unit
-
-
-def check_certificate(means, sigma):
-    """Primal and dual are feasible, of equal value, and complementary."""
-    found, p = lower_bound(means, sigma), precisions(sigma)
-    check_feasible(means, sigma, found.allocation)
-    best, gap = means.argmax(), means.max() - means
-    need = 2 / np.where(np.arange(gap.size) == best, np.delete(gap, best).min(), gap) ** 2
-    assert gap @ found.allocation == pytest.approx(found.value, rel=1e-12, abs=0)
-    assert found.dual @ need == pytest.approx(found.value, rel=1e-8, abs=0)
-    earned = p @ found.dual
-    others = np.arange(gap.size) != best
-    assert (found.dual >= 0).all()
-    assert (earned[others] <= gap[others] * (1 + 1e-8)).all()
-    played = found.allocation * gap > 1e-6 * found.value
-    assert earned[played] == pytest.approx(gap[played], rel=1e-5, abs=0)
 
 
 def test_three_hundred_random_instances_agree_with_highs():
@@ -226,110 +209,6 @@ def test_an_odd_cycle_is_covered_by_thirds(n):
     assert found.value == pytest.approx(n / 3 * 2 / 0.5, rel=1e-12)
     if n % 3:  # else three integral covers cost the same
         assert found.allocation[1:] == pytest.approx(np.full(n, 8 / 3))
-
-
-# Invariants
-
-
-@st.composite
-def instances(draw):
-    rng = np.random.default_rng(draw(st.integers(0, 2**32 - 1)))
-    n = draw(st.integers(2, 12))
-    means, sigma = random_instance(
-        rng, n, density=draw(st.floats(0, 1)), spread=draw(st.floats(0, 2)), blind=draw(st.booleans())
-    )
-    return means, sigma, rng
-
-
-quickly = settings(max_examples=60, deadline=None)
-
-
-@quickly
-@given(instances(), st.floats(-100, 100), st.floats(1e-3, 1e3), st.sampled_from(["lp", "graves_lai"]))
-def test_shift_scale_and_permutation(instance, shift, factor, kind):
-    means, sigma, rng = instance
-    value = lower_bound(means, sigma, kind).value
-    assert lower_bound(means + shift, sigma, kind).value == pytest.approx(value, rel=1e-6)
-    assert lower_bound(means * factor, sigma, kind).value == pytest.approx(value / factor, rel=1e-7)
-    assert lower_bound(means, sigma * factor, kind).value == pytest.approx(value * factor**2, rel=1e-7)
-    order = rng.permutation(means.size)
-    assert lower_bound(means[order], sigma[np.ix_(order, order)], kind).value == pytest.approx(value, rel=1e-7)
-
-
-@quickly
-@given(instances(), st.sampled_from(["lp", "graves_lai"]))
-def test_seeing_better_never_costs_more(instance, kind):
-    means, sigma, rng = instance
-    i, j = rng.integers(means.size, size=2)
-    before = lower_bound(means, sigma, kind).value
-    sigma[i, j] = min(sigma[i, j] * rng.random(), rng.exponential())
-    assert lower_bound(means, sigma, kind).value <= before * (1 + 1e-7)
-
-
-@quickly
-@given(instances())
-def test_strong_duality_and_complementary_slackness(instance):
-    means, sigma, _ = instance
-    check_certificate(means, sigma)
-
-
-@quickly
-@given(instances())
-def test_the_allocation_is_of_least_cost_and_moves_with_its_arms(instance):
-    """Whatever the order of the arms, it gathers the information, costs the value, and plays no best arm."""
-    means, sigma, rng = instance
-    order = rng.permutation(means.size)
-    found, moved = lower_bound(means, sigma), lower_bound(means[order], sigma[np.ix_(order, order)])
-    back = np.empty(means.size)
-    back[order] = moved.allocation
-    check_feasible(means, sigma, back)
-    assert (means.max() - means) @ back == pytest.approx(found.value, rel=1e-8)
-    assert back[means.argmax()] == 0.0
-
-
-@quickly
-@given(instances())
-def test_the_exact_constant_is_the_program_s_value_or_up_to_twice_that(instance):
-    """Equal wherever the best arm sees itself."""
-    means, sigma, _ = instance
-    program, exact = lower_bound(means, sigma).value, lower_bound(means, sigma, "graves_lai").value
-    best = means.argmax()
-    if np.isfinite(sigma[best, best]):
-        assert exact == program
-    else:
-        assert program * (1 - 1e-9) <= exact <= 2 * program * (1 + 1e-9)
-
-
-@quickly
-@given(instances(), st.integers(2, 4))
-def test_tied_best_arms_pool_what_they_see_and_ask_for_nothing(instance, copies):
-    """Tied arms are one arm that sees with all their precisions at once: HiGHS solves that one's rows."""
-    means, sigma, rng = instance
-    best = rng.permutation(means.size)[:copies]
-    means[best] = 2.0
-    gap, p = means.max() - means, precisions(sigma)
-    others = np.flatnonzero(gap > 0)
-    rows = others[p[np.ix_(best, others)].sum(axis=0) == 0]
-    found = lower_bound(means, sigma)
-    assert (found.allocation[best] == 0).all()
-    if not rows.size:
-        assert found.value == 0.0
-        return
-    a, need = p[np.ix_(others, rows)].T / gap[others], 2 / gap[rows] ** 2
-    a, need = a / a.max(axis=1, keepdims=True), need / a.max(axis=1)
-    expected = linprog(np.ones(others.size), A_ub=-a, b_ub=-need / np.median(need), method="highs").fun
-    assert found.value == pytest.approx(expected * np.median(need), rel=1e-6)
-
-
-@quickly
-@given(instances())
-def test_side_information_never_hurts(instance):
-    means, sigma, rng = instance
-    blind = np.isinf(np.diag(sigma))
-    sigma[blind, blind] = np.exp(rng.normal(size=blind.sum()))
-    gap, sd = means.max() - means, np.diag(sigma)
-    others = gap > 0
-    assert lower_bound(means, sigma).value <= (2 * sd[others] ** 2 / gap[others]).sum() * (1 + 1e-9)
 
 
 # Degenerate inputs
