@@ -17,7 +17,7 @@ import functools
 import numpy as np
 
 from bandits.numerics.kernels import copy_matrix, kernel
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import FloatArray
 
 __all__ = ["HeatCosts", "conjugate_gradients", "diffusion", "heat_costs", "skewed"]
 
@@ -71,7 +71,7 @@ def conjugate_gradients(
 ) -> int:
     """Solve ``(I + s A_0) x = rhs`` from x, in place, and return the iterations.
 
-    It stops when the norm of the residual is below ``tolerance`` times the first one. An answer above ``cap`` means
+    It stops when the norm of the residual is below ``tolerance`` times the first one. A result above ``cap`` means
     that the cap was met. ``work`` is (5, 2 n + 1, n + 2).
     """
     n = x.shape[1] - 2
@@ -87,7 +87,7 @@ def conjugate_gradients(
     precondition(r, s, omega, n, z)
     copy_matrix(z, p)
     fit = inner(r, z, sums)
-    for count in range(1, cap + 1):
+    for iteration in range(1, cap + 1):
         apply(p, s, n, product)
         length = fit / inner(p, product, sums)
         for k in range(1, 2 * n):
@@ -95,7 +95,7 @@ def conjugate_gradients(
                 x[k, i] += length * p[k, i]
                 r[k, i] -= length * product[k, i]
         if inner(r, r, sums) < tolerance * tolerance * first:
-            return count
+            return iteration
         precondition(r, s, omega, n, z)
         before, fit = fit, inner(r, z, sums)
         share = fit / before
@@ -141,6 +141,7 @@ class HeatCosts:
     with it to the tolerance, and costs depend on the step alone.
 
     Attributes:
+        field: The temperature after the last step known so far, skewed.
         context: Diffusion at the end of each step known so far, (T,).
         costs: Iterations of each omega, (T, K); above the cap where it was met.
         others: Iterations of plain conjugate gradients, and the least that a golden-section search finds, (T, 2).
@@ -148,8 +149,8 @@ class HeatCosts:
 
     def __init__(self, points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> None:
         self.points, self.omegas, self.dt, self.tolerance, self.cap = points, omegas, dt, tolerance, cap
-        self._u = skewed(bump(points, 0.5, 0.5, 0.25))
-        self._work = np.empty((5, *self._u.shape))
+        self.field = skewed(bump(points, 0.5, 0.5, 0.25))
+        self._work = np.empty((5, *self.field.shape))
         self.context: list[float] = []
         self.costs: list[list[int]] = []
         self.others: list[tuple[int, int]] = []
@@ -163,17 +164,17 @@ class HeatCosts:
         n, dt = self.points, self.dt
         before, after = step * dt, (step + 1) * dt
         half = 0.5 * dt * (n + 1) ** 2
-        rhs = np.zeros_like(self._u)
-        apply(self._u, -half * diffusion(before), n, rhs)
+        rhs = np.zeros_like(self.field)
+        apply(self.field, -half * diffusion(before), n, rhs)
         rhs += skewed(0.5 * dt * (source(n, before) + source(n, after)))
         s = half * diffusion(after)
         self.costs.append([self._solve(rhs, s, omega)[0] for omega in self.omegas])
         self.others.append((self._solve(rhs, s, 0.0)[0], self._golden(rhs, s)))
-        self._u = self._solve(rhs, s, 1.0)[1]
+        self.field = self._solve(rhs, s, 1.0)[1]
         self.context.append(diffusion(after))
 
     def _solve(self, rhs: FloatArray, s: float, omega: float) -> tuple[int, FloatArray]:
-        x = self._u.copy()
+        x = self.field.copy()
         return int(conjugate_gradients(rhs, x, s, omega, self.tolerance, self.cap, self._work)), x
 
     def _golden(self, rhs: FloatArray, s: float) -> int:
@@ -199,8 +200,3 @@ class HeatCosts:
 def heat_costs(points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> HeatCosts:
     """The costs of these parameters, a function of them alone: shared by all that ask within a process."""
     return HeatCosts(points, omegas, dt, tolerance, cap)
-
-
-def rows(values: list[list[int]], at: IntArray) -> IntArray:
-    """Rows ``at`` (B,) of a table (T, K) as (K, B)."""
-    return np.ascontiguousarray(np.array([values[int(step)] for step in at], dtype=np.int64).T)

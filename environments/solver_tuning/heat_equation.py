@@ -36,8 +36,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._heat import HeatCosts, heat_costs, rows
-from .relaxation import GRID
+from ._heat import heat_costs
+from .relaxation import GRID, check_stopping
 
 __all__ = ["HeatEquation"]
 
@@ -47,7 +47,6 @@ class HeatEquation:
     """Time steps of the heat equation: an arm is an SSOR omega, its cost the iterations of conjugate gradients.
 
     Args:
-        streams: Random streams of the batch.
         points: Interior points n on a side; a system has n^2 unknowns.
         omegas: The arms, each in [0, 2). 0 means no preconditioner. Default: 20 from 1 to 1.95.
         dt: Length of a time step.
@@ -81,10 +80,7 @@ class HeatEquation:
             raise ValueError(f"dt must be positive, got {dt:g}")
         if not 0 <= offset <= 2**31:
             raise ValueError(f"offset must lie in 0..2^31, got {offset}")
-        if not 0.0 < tolerance < 1.0:
-            raise ValueError(f"tolerance must lie in (0, 1), got {tolerance:g}")
-        if not 1 <= cap <= 10**9:
-            raise ValueError(f"cap must lie in 1..10^9, got {cap}")
+        check_stopping(tolerance, cap)
         self._parameters = (points, tuple(arms.tolist()), float(dt), float(tolerance), cap)
         self._first = streams.instance.integers(0, offset + 1)
         self._cap = cap
@@ -99,21 +95,16 @@ class HeatEquation:
             arm_values=arms,
         )
 
-    @property
-    def _table(self) -> HeatCosts:
-        return heat_costs(*self._parameters)
-
     def observe(self, t: int) -> FloatArray:
         """Diffusion at the end of the round's time step, shape (1, B)."""
-        step, table = self._first + t - 1, self._table
-        table.ensure(int(step.max()) + 1)
-        self._cost = rows(table.costs, step)
-        self._others = np.minimum([[table.others[int(i)][k] for i in step] for k in range(2)], self._cap)
-        self._context[0] = [table.context[int(i)] for i in step]
+        steps, table = (self._first + t - 1).tolist(), heat_costs(*self._parameters)
+        table.ensure(max(steps) + 1)
+        self._cost = np.array([table.costs[step] for step in steps], dtype=np.int64).T
+        self._others = np.minimum([table.others[step] for step in steps], self._cap).T
+        self._context[0] = [table.context[step] for step in steps]
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Solve the systems of the round."""
         taken = np.take_along_axis(self._cost, action[None], axis=0)[0]
         self._unsolved += taken > self._cap
         self._plain += self._others[0]
@@ -127,11 +118,7 @@ class HeatEquation:
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Columns ``plain_iterations``, ``golden_iterations`` and ``unsolved``, all totals."""
-        return {
-            "plain_iterations": self._plain,
-            "golden_iterations": self._golden,
-            "unsolved": self._unsolved,
-        }
+        return {"plain_iterations": self._plain, "golden_iterations": self._golden, "unsolved": self._unsolved}
 
     def bound(self) -> None:
         """No lower bound is known."""

@@ -39,8 +39,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._sor import check_definite, check_solver
-from ._sor_batch import SorBatch
+from ._sor import SorBatch
 from ._sor_theory import best_omega, jacobi_radius, sor_radius
 
 __all__ = ["Relaxation"]
@@ -79,12 +78,19 @@ def draw_bounded(key: Key, t: int, norm: FloatArray, out: FloatArray) -> None:
             attempt += 1
 
 
+def check_stopping(tolerance: float, cap: int) -> None:
+    """Refuse a tolerance or a cap with which no solver can stop."""
+    if not 0.0 < tolerance < 1.0:
+        raise ValueError(f"tolerance must lie in (0, 1), got {tolerance:g}")
+    if not 1 <= cap <= 10**9:
+        raise ValueError(f"cap must lie in 1..10^9, got {cap}")
+
+
 @register_environment("relaxation", source="Khodak, Chow, Balcan and Talwalkar (2024)")
 class Relaxation:
     """Linear systems solved by SOR: an arm is an omega, its cost the number of iterations.
 
     Args:
-        streams: Random streams of the batch.
         variance: Distribution of the shift c: "high" is Beta(1/2, 3/2), "low" is Beta(2, 6), rescaled.
         omegas: The arms, each in (0, 2). Default: 20 from 1 to 1.95.
         points: Points on a side of the grid; a system has points^2 unknowns.
@@ -119,13 +125,18 @@ class Relaxation:
         arms = np.asarray(omegas, dtype=np.float64)
         if arms.ndim != 1 or arms.size == 0:
             raise ValueError(f"omegas must be a list of numbers, one for each arm and at least one, got {omegas!r}")
-        check_solver(arms, tolerance, cap)
+        for omega in arms:
+            if not 0.0 < omega < 2.0:
+                raise ValueError(f"omega must lie in (0, 2), got {omega:g}: SOR diverges elsewhere")
+        check_stopping(tolerance, cap)
         if not 0.0 <= spread < np.inf:
             raise ValueError(f"spread must be at least 0 and finite, got {spread:g}")
-        try:
-            check_definite(lowest, points)
-        except ValueError as error:
-            raise ValueError(f"lowest: {error}") from error
+        least = 4.0 - 4.0 * float(np.cos(np.pi / (points + 1)))  # eigenvalue of A_0
+        if not lowest + least > 1e-12:
+            raise ValueError(
+                f"lowest: the shift {lowest:g} makes the {points} x {points} system singular or indefinite: "
+                f"it must be greater than {-least:.6g}"
+            )
         if len(interval) != 2 or not interval[0] <= lowest <= lowest + spread <= interval[1]:
             raise ValueError(
                 f"interval must be two numbers around the shifts [{lowest:g}, {lowest + spread:g}], got {interval!r}"
@@ -155,12 +166,11 @@ class Relaxation:
         return self.context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Solve the systems of the round."""
         omega = np.stack([np.take_along_axis(self._omegas, action[None], axis=0)[0], self.optimal_omega()])
-        count, solved = self._solver.count(self.rhs, self._diagonal(), omega)
+        iterations, solved = self._solver.count(self.rhs, 4.0 + self.context[0], omega)
         self._unsolved += 1 - solved[0]
-        self._optimal_iterations += count[1]
-        cost = count[0].astype(np.float64)
+        self._optimal_iterations += iterations[1]
+        cost = iterations[0].astype(np.float64)
         return Feedback(reward=-cost, regret=cost - self._least()[0])
 
     def optimal_omega(self) -> FloatArray:
@@ -183,11 +193,8 @@ class Relaxation:
     def bound(self) -> None:
         """No lower bound is known."""
 
-    def _diagonal(self) -> FloatArray:
-        return np.asarray(4.0 + self.context[0])
-
     def _least(self) -> tuple[IntArray, IntArray]:
         """Least cost of the round on the grid, and the arm: computed once a round."""
         if self._best is None:
-            self._best = self._solver.best(self.rhs, self._diagonal(), self._omegas)
+            self._best = self._solver.best(self.rhs, 4.0 + self.context[0], self._omegas)
         return self._best

@@ -6,16 +6,11 @@ import numpy as np
 import pytest
 from scipy import sparse
 from scipy.sparse.linalg import spsolve, spsolve_triangular
+from textbook_sor import laplacian
 
 from bandits import Streams, environment
 from bandits.environments.solver_tuning._heat import HeatCosts, conjugate_gradients, diffusion, heat_costs, skewed
 from bandits.errors import BadParameter
-
-
-def laplacian(n: int):
-    line = sparse.diags_array([-np.ones(n - 1), 2 * np.ones(n), -np.ones(n - 1)], offsets=[-1, 0, 1])
-    eye = sparse.eye_array(n)
-    return (sparse.kron(line, eye) + sparse.kron(eye, line)).tocsr()
 
 
 def straight(field, n):
@@ -55,7 +50,7 @@ def textbook(matrix, rhs, x, omega, tolerance=1e-8, cap=10_000):
 @pytest.mark.parametrize("s", [0.0, 0.3, 40.0])
 def test_counts_and_solutions_are_those_of_the_textbook(n, omega, s):
     rng = np.random.default_rng(n)
-    matrix = (sparse.eye_array(n * n) + s * laplacian(n)).tocsr()
+    matrix = (sparse.eye_array(n * n) + s * sparse.csr_array(laplacian(n))).tocsr()
     for _ in range(5):
         rhs, start = rng.normal(size=(2, n, n))
         x = skewed(start)
@@ -85,15 +80,15 @@ def test_a_time_step_is_the_trapezoidal_rule():
     def kappa(t):
         return max(0.1 * np.sin(2 * np.pi * t), -10 * np.sin(2 * np.pi * t))
 
-    operator, eye = laplacian(n) * (n + 1) ** 2, sparse.eye_array(n * n)
+    operator, eye = sparse.csr_array(laplacian(n)) * (n + 1) ** 2, sparse.eye_array(n * n)
     u = bump(0.5, 0.5, 0.25)
-    np.testing.assert_allclose(straight(costs._u, n).ravel(), u, atol=1e-15)
+    np.testing.assert_allclose(straight(costs.field, n).ravel(), u, atol=1e-15)
     for k in range(180):  # past t = 1/2, where the diffusion grows a hundredfold
         before, after = k * dt, (k + 1) * dt
         right = u - dt / 2 * kappa(before) * (operator @ u) + dt / 2 * (source(before) + source(after))
         u = spsolve((eye + dt / 2 * kappa(after) * operator).tocsc(), right)
         costs.ensure(k + 1)
-        np.testing.assert_allclose(straight(costs._u, n).ravel(), u, atol=1e-7 * max(np.abs(u).max(), 1e-3))
+        np.testing.assert_allclose(straight(costs.field, n).ravel(), u, atol=1e-7 * max(np.abs(u).max(), 1e-3))
         assert costs.context[k] == pytest.approx(max(kappa(after), 0.0), abs=1e-12)
 
 
@@ -117,17 +112,17 @@ def test_costs_depend_on_the_round_alone():
 def test_regret_and_comparators():
     omegas = [0.0, 1.0, 1.5, 1.9]
     env = environment("heat_equation", points=12, omegas=omegas, dt=0.005).build(Streams(1, 2))
-    plain = optimal = 0.0
+    table, plain, optimal = heat_costs(12, tuple(omegas), 0.005, 1e-8, 10_000), 0.0, 0.0
     for t in range(1, 181):
         assert env.observe(t)[0] == pytest.approx(diffusion(t * 0.005))
-        costs = env._table.costs[t - 1]
+        costs = table.costs[t - 1]
         feedback = env.step(t, np.array([t % 4, 2]))
         assert feedback.reward.tolist() == [-costs[t % 4], -costs[2]]
         assert feedback.regret.tolist() == [costs[t % 4] - min(costs), costs[2] - min(costs)]
         assert (env.best_action(t) == np.argmin(costs)).all()
-        assert env._table.others[t - 1][0] == costs[0], "omega = 0 is plain conjugate gradients"
+        assert table.others[t - 1][0] == costs[0], "omega = 0 is plain conjugate gradients"
         plain += costs[0]
-        optimal += env._table.others[t - 1][1]
+        optimal += table.others[t - 1][1]
     log = env.log(180)
     assert (log["plain_iterations"] == plain).all()
     assert (log["golden_iterations"] == optimal).all()
@@ -137,10 +132,11 @@ def test_regret_and_comparators():
 
 def test_an_offset_starts_replications_at_different_rounds_of_one_trajectory():
     env = environment("heat_equation", points=4, omegas=[1.0, 1.5], dt=0.01, offset=50).build(Streams(3, 200))
-    first = env._first
-    assert set(first) == set(range(51))
-    context = env.observe(7)[0]
-    assert context == pytest.approx([diffusion((f + 7) * 0.01) for f in first])
+    seen = np.array([env.observe(t)[0].copy() for t in (7, 8)]).T
+    expected = np.array([[diffusion((first + t) * 0.01) for t in (7, 8)] for first in range(51)])
+    fits = np.isclose(seen[:, None], expected).all(axis=2)  # replication, first round
+    assert fits.any(axis=1).all()
+    assert fits.any(axis=0).all()
 
 
 def test_systems_that_meet_the_cap_are_recorded():
@@ -149,7 +145,7 @@ def test_systems_that_meet_the_cap_are_recorded():
         env.observe(t)
         feedback = env.step(t, np.zeros(2, dtype=np.int64))
         assert (feedback.reward >= -5).all()
-    costs = np.array(env._table.costs[:70])
+    costs = np.array(heat_costs(12, (0.0,), 0.01, 1e-8, 5).costs[:70])
     assert (env.log(70)["unsolved"] == (costs > 5).sum()).all()
     assert 0 < (costs > 5).sum() < 70
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 from scipy import stats
+from textbook_sor import sor
 
 from bandits import Streams, agent, environment, simulate
-from bandits.environments.solver_tuning._sor import sor
 from bandits.environments.solver_tuning._sor_theory import jacobi_radius, sor_radius
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.simulation.experiment import Cell
@@ -55,8 +55,9 @@ def test_mean_iterations_are_the_reported_ones(variance):
     rows = []
     for t in range(1, 5):
         env.observe(t)
-        omega = np.vstack([env._omegas, env.optimal_omega()])
-        rows.append(env._solver.count(env.rhs, 4.0 + env.context[0], omega)[0])
+        before = env.log(t)["optimal_iterations"].copy()
+        costs = [-env.step(t, np.full(300, arm)).reward for arm in range(len(OMEGAS))]
+        rows.append([*costs, (env.log(t)["optimal_iterations"] - before) / len(OMEGAS)])  # each step adds it
     counts = np.concatenate(rows, axis=1)
     reported, errors = (np.array(row) for row in MEANS[variance])
     own = counts.std(axis=1) / np.sqrt(counts.shape[1])
@@ -69,7 +70,7 @@ def test_cost_and_regret_are_those_of_the_textbook_solver():
         context = env.observe(t)[0]
         action = np.array([0, 1, 2, t % 3])
         costs = np.array(
-            [[sor(env.rhs[:, b].reshape(5, 5), context[b], w)[1] for b in range(4)] for w in (1.0, 1.3, 1.7)]
+            [[sor(env.rhs[:, b].reshape(5, 5), context[b], w)[0] for b in range(4)] for w in (1.0, 1.3, 1.7)]
         )
         feedback = env.step(t, action)
         mine = costs[action, np.arange(4)]
@@ -88,8 +89,8 @@ def test_the_log_has_the_comparator_off_the_grid_and_systems_that_met_the_cap():
         feedback = env.step(t, np.zeros(4, dtype=np.int64))
         for b in range(4):
             rhs = env.rhs[:, b].reshape(6, 6)
-            optimal[b] += sor(rhs, context[b], env.optimal_omega()[b], cap=80)[1]
-            _, count, solved = sor(rhs, context[b], 1.0, cap=80)
+            optimal[b] += sor(rhs, context[b], env.optimal_omega()[b], cap=80)[0]
+            count, solved = sor(rhs, context[b], 1.0, cap=80)
             unsolved[b] += not solved
             assert feedback.reward[b] == -count
     log = env.log(29)
@@ -125,6 +126,7 @@ def test_play_by_the_context_is_between_the_best_fixed_omega_and_hindsight():
     ("parameters", "message"),
     [
         ({"omegas": [1.0, 2.0]}, "omega must lie in \\(0, 2\\), got 2"),
+        ({"omegas": [0.0]}, "omega must lie in"),
         ({"omegas": []}, "omegas must be a list of numbers"),
         ({"points": 15}, "lowest: the shift -0.15 makes the 15 x 15 system singular or indefinite"),
         ({"points": 0}, "points must lie in 1..200"),

@@ -1,14 +1,12 @@
-"""SOR against printed iteration counts, SciPy's solutions and itself in other company; its closed forms."""
+"""SOR against printed iteration counts, the textbook's iteration and itself in other company; its closed forms."""
 
 from __future__ import annotations
 
 import numpy as np
 import pytest
-from scipy import sparse
-from scipy.sparse.linalg import spsolve
+from textbook_sor import iteration_matrix, sor
 
-from bandits.environments.solver_tuning._sor import sor
-from bandits.environments.solver_tuning._sor_batch import SLOTS, SorBatch, finish, sweep
+from bandits.environments.solver_tuning._sor import SLOTS, SorBatch, finish, sweep
 from bandits.environments.solver_tuning._sor_theory import best_omega, jacobi_radius, sor_radius
 
 OMEGAS = [1.0, 1.2, 1.4, 1.5, 1.6, 1.7, 1.8, 1.9, 1.95]
@@ -33,15 +31,8 @@ FORMS = {  # beta, omega*
 every_shift = pytest.mark.parametrize("shift", list(ONES))
 
 
-def laplacian(n: int, shift: float):
-    line = sparse.diags_array([-np.ones(n - 1), 2 * np.ones(n), -np.ones(n - 1)], offsets=[-1, 0, 1])
-    eye = sparse.eye_array(n)
-    return (sparse.kron(line, eye) + sparse.kron(eye, line) + shift * sparse.eye_array(n * n)).tocsc()
-
-
 @every_shift
 def test_iterations_are_the_printed_ones(shift):
-    """Exactly: the specification allows 1 more or less."""
     corner = np.zeros((10, 10))
     corner[0, 0] = 1.0
     star = FORMS[shift][1]
@@ -49,8 +40,8 @@ def test_iterations_are_the_printed_ones(shift):
         (np.ones((10, 10)), OMEGAS, ONES[shift]),
         (corner, [1.0, 1.4, 1.6, 1.8], CORNER[shift]),
     ):
-        assert [sor(rhs, shift, omega)[1] for omega in omegas] == counts
-        assert sor(rhs, shift, star)[1] == at_star
+        assert [sor(rhs, shift, omega)[0] for omega in omegas] == counts
+        assert sor(rhs, shift, star)[0] == at_star
         omega = np.array([*omegas, star])[:, None]
         count, solved = SorBatch(10, 1e-8, 10_000).count(rhs.reshape(-1, 1), np.array([4.0 + shift]), omega)
         assert count[:, 0].tolist() == [*counts, at_star]
@@ -68,25 +59,8 @@ def test_closed_forms_have_the_printed_digits(shift):
 @pytest.mark.parametrize("omega", [0.7, 1.0, 1.3, 1.56, 1.8])
 @pytest.mark.parametrize("shift", [-0.1, 0.3])
 def test_the_spectral_radius_is_that_of_the_iteration_matrix(omega, shift):
-    matrix = laplacian(6, shift).toarray()
-    lower = np.tril(matrix, -1)
-    step = np.eye(36) - matrix @ np.linalg.inv(np.diag(np.diag(matrix)) / omega + lower)
-    radius = np.abs(np.linalg.eigvals(step)).max()
+    radius = np.abs(np.linalg.eigvals(iteration_matrix(6, shift, omega))).max()
     assert sor_radius(omega, jacobi_radius(shift, 6)) == pytest.approx(radius, rel=1e-6)
-
-
-@pytest.mark.parametrize(("n", "shift"), [(1, 0.5), (4, -0.2), (10, -0.15), (13, 0.4)])
-def test_the_solution_is_scipys_and_a_start_near_it_saves_iterations(n, shift):
-    rhs = np.random.default_rng(n).normal(size=(n, n))
-    x, count, solved = sor(rhs, shift, 1.4)
-    expected = spsolve(laplacian(n, shift), rhs.ravel()).reshape(n, n)
-    assert solved
-    np.testing.assert_allclose(x, expected, atol=2e-5 * np.abs(expected).max())
-    residual = laplacian(n, shift) @ x.ravel() - rhs.ravel()
-    assert np.linalg.norm(residual) < 1e-8 * np.linalg.norm(rhs)
-    again = sor(rhs, shift, 1.4, start=x, tolerance=1e-3)
-    assert again[2]
-    assert n == 1 or again[1] < count
 
 
 @pytest.mark.parametrize("n", [1, 3, 10])
@@ -100,7 +74,7 @@ def test_many_at_once_take_as_long_as_one_by_one(n):
     count, solved = batch.count(rhs, 4.0 + shift, omega)
     for b in range(size):
         for k in range(omegas.size):
-            _, alone, ended = sor(rhs[:, b].reshape(n, n), shift[b], omegas[k], cap=400)
+            alone, ended = sor(rhs[:, b].reshape(n, n), shift[b], omegas[k], cap=400)
             assert (count[k, b], solved[k, b]) == (alone, ended)
     if n == 10:
         assert 0 < solved.sum() < solved.size, "some must meet the cap"
@@ -130,38 +104,9 @@ def test_ties_go_to_the_lowest_omega():
     assert (least, arm) == (1, 1)
 
 
-def test_a_right_hand_side_of_zeros_costs_nothing():
-    x, count, solved = sor(np.zeros((3, 3)), 0.0, 1.5)
-    assert (x == 0).all()
-    assert (count, solved) == (0, True)
-
-
-@pytest.mark.parametrize(
-    ("arguments", "message"),
-    [
-        ({"omega": 2.0}, "omega must lie in \\(0, 2\\), got 2"),
-        ({"omega": 0.0}, "omega must lie in"),
-        ({"omega": float("nan")}, "omega must lie in"),
-        ({"shift": -4 + 4 * np.cos(np.pi / 4)}, "singular or indefinite: it must be greater than"),
-        ({"shift": float("nan")}, "singular or indefinite"),
-        ({"rhs": np.ones((3, 4))}, "rhs has shape \\(3, 4\\), expected \\(n, n\\)"),
-        ({"rhs": np.full((3, 3), np.inf)}, "must be finite"),
-        ({"start": np.ones(9)}, "start has shape \\(9,\\), expected \\(3, 3\\)"),
-        ({"tolerance": 0.0}, "tolerance must lie in"),
-        ({"cap": 0}, "cap must lie in"),
-    ],
-)
-def test_bad_input_is_refused_in_one_line(arguments, message):
-    given = {"rhs": np.ones((3, 3)), "shift": 0.0, "omega": 1.5} | arguments
-    with pytest.raises(ValueError, match=message) as caught:
-        sor(given.pop("rhs"), given.pop("shift"), given.pop("omega"), **given)
-    assert "\n" not in str(caught.value)
-
-
 def test_a_solver_that_does_not_converge_says_so():
-    x, count, solved = sor(np.ones((10, 10)), -0.15, 1.0, cap=50)
-    assert (count, solved) == (50, False)
-    assert np.isfinite(x).all()
+    count, solved = SorBatch(10, 1e-8, 50).count(np.ones((100, 1)), np.array([3.85]), np.ones((1, 1)))
+    assert (count, solved) == (50, 0)
 
 
 def test_the_scalar_and_the_vector_loop_compute_the_same_bits():
