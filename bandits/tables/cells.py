@@ -35,7 +35,7 @@ class Number(NamedTuple):
 
     Attributes:
         sign: 1 or -1.
-        digits: With the marks between them.
+        digits: The digits, with the marks between them.
         exponent: Such as e-3, or nothing.
         unit: A word behind the number, or "%"; money has none.
         decimal: Its decimal mark, as far as the cell shows it.
@@ -60,39 +60,39 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
 
     None if some cells hold others, or numbers have different units, or decimal marks.
     """
-    found = {}
+    numbers = {}
     for cell in cells:
         if is_missing(cell):
             continue
         if (number := _number(cell)) is None:
             return None
-        found[cell] = number
-    units, marks = {number.unit for number in found.values()}, {number.decimal for number in found.values()}
-    return found if len(units - {"", "%"}) <= 1 and len(marks - {None}) <= 1 else None
+        numbers[cell] = number
+    units, marks = {number.unit for number in numbers.values()}, {number.decimal for number in numbers.values()}
+    return numbers if len(units - {"", "%"}) <= 1 and len(marks - {None}) <= 1 else None
 
 
 def value_of(number: Number, decimal: str) -> float:
     """The value; ``decimal`` is the mark where the cell does not show it."""
     mark = number.decimal or decimal
-    digits = "".join(one for one in number.digits if one == mark or one.isdecimal()).replace(",", ".")
+    digits = "".join(letter for letter in number.digits if letter == mark or letter.isdecimal()).replace(",", ".")
     value = number.sign * float(digits + number.exponent)
     return value / 100 if number.unit == "%" else value
 
 
 def _number(cell: str) -> Number | None:
-    found = NUMBER.fullmatch(unicodedata.normalize("NFKC", cell).translate(TYPED).strip())
-    if found is None or (found["first"] == "(") != (found["last"] == ")"):
+    match = NUMBER.fullmatch(unicodedata.normalize("NFKC", cell).translate(TYPED).strip())
+    if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None
-    if found["digits"].isdecimal() and len(found["digits"]) > 15:  # an id, of which a float would lose the end
+    if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, of which a float would lose the end
         return None
-    digits, signs = found["digits"], [found[name] for name in ("first", "sign", "last") if found[name] not in ("", ")")]
+    digits, signs = match["digits"], [match[name] for name in ("first", "sign", "last") if match[name] not in ("", ")")]
     if len(signs) > 1:
         return None
     sign = 1 if signs in ([], ["+"]) else -1
-    rest = found["exponent"] or "", found["percent"] or found["unit"] or ""
-    if UNCLEAR.fullmatch(digits) and not found["exponent"]:
+    rest = match["exponent"] or "", match["percent"] or match["unit"] or ""
+    if UNCLEAR.fullmatch(digits) and not match["exponent"]:
         return Number(sign, digits, *rest, unclear=True)
-    marks = [one for one in digits if one in ".,"]
+    marks = [letter for letter in digits if letter in ".,"]
     decimal: str | None = None
     if len(marks) == 1 or (marks and marks.count(marks[-1]) == 1):
         decimal = "," if marks[-1] == "," else "."

@@ -11,7 +11,7 @@ import numpy as np
 
 from .cells import Number, is_missing, numbers_in, value_of
 
-__all__ = ["MOST_CHOICES", "cleaned", "is_words", "with_plain_types"]
+__all__ = ["MOST_CHOICES", "cleaned", "is_number", "is_words", "with_plain_types"]
 
 MOST_CHOICES = 1000  # different words of a column, which are told apart
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
@@ -27,7 +27,7 @@ class _Numbers:
         codes: Which of the different cells each row has, -1 for none.
         cells: The different cells.
         plain: Whether each of them is digits with one mark at most.
-        read: Those that are texts and not plain, and examples of those that are.
+        read: The numbers in all cells that are texts and not plain, and in examples of the plain ones.
     """
 
     codes: Any
@@ -42,11 +42,11 @@ class _Numbers:
 
     @property
     def unclear(self) -> str | None:
-        """One such as 1,250."""
+        """A cell such as 1,250, whose mark may be either; None if there is none."""
         return next((cell for cell, number in self.read.items() if number.unclear), None)
 
     def values(self, decimal: str) -> Any:
-        """The column."""
+        """The column as numbers, with this decimal mark."""
         import pandas as pd
 
         values = np.full(len(self.cells) + 1, np.nan)
@@ -80,19 +80,19 @@ def cleaned(
         The frame, columns as they were written where a number has a unit, and remarks on what was assumed.
     """
     remarks: list[str] = []
-    found: dict[str, _Numbers] = {}
+    numeric: dict[str, _Numbers] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
         frame[name], numbers, pair = _read(frame[name])
         if numbers is not None and not (
             typed and numbers.plain.all() and all(cell.isdecimal() for cell in numbers.read)
         ):
-            found[name] = numbers
+            numeric[name] = numbers
         elif pair is not None:
             remarks.append(f"column '{name}' has '{pair[0]}' and '{pair[1]}', which count as two")
-    marks = {numbers.mark for numbers in found.values()} - {None}
+    marks = {numbers.mark for numbers in numeric.values()} - {None}
     elsewhere = marks.pop() if len(marks) == 1 else None
     written = {}
-    for name, numbers in found.items():
+    for name, numbers in numeric.items():
         unclear = numbers.unclear
         mark = numbers.mark or decimal or elsewhere or _usual(separator, numbers)
         if mark is None:
@@ -106,6 +106,11 @@ def cleaned(
             written[name] = frame[name]
         frame[name] = numbers.values(mark)
     return frame, written, remarks
+
+
+def is_number(column: Any) -> bool:
+    """Whether a column of a `Table` holds numbers, or true and false."""
+    return column.dtype.kind in "biuf"
 
 
 def is_words(column: Any) -> bool:
@@ -141,7 +146,7 @@ def _read(column: Any) -> tuple[Any, _Numbers | None, tuple[str, str] | None]:
         examples += rest[of_kind].iloc[:1].tolist()
         rest = rest[~of_kind]
     read = numbers_in([*words[texts & ~plain], *examples])
-    if read is None or not (read or typed) or any(not isinstance(one, int | float) for one in typed):
+    if read is None or not (read or typed) or any(not isinstance(cell, int | float) for cell in typed):
         return column, None, _alike(words[texts].dropna()) if len(words) <= MOST_CHOICES else None
     return column, _Numbers(codes, words, plain, read), None
 

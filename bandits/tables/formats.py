@@ -11,20 +11,30 @@ import io
 import json
 import lzma
 import zipfile
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 from .layout import Head, head_of, is_empty
 from .logs import frame_of_log, is_arrays
 from .size import check_size
 from .text import frame_of_text, in_utf8, rows_of_text
 
-__all__ = ["frame_in", "rows_in", "unpacked"]
+__all__ = ["Raw", "raw_table", "rows_in", "unpacked"]
 
 PACKED: dict[bytes, Any] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
 PART = 1 << 24  # bytes that are unpacked at once
 CELL = 4  # bytes that a cell takes in text
-BOOKS = b"PK", b"\xd0\xcf\x11\xe0"  # of today, and of old Excel
+BOOKS = b"PK", b"\xd0\xcf\x11\xe0"  # first bytes of a workbook: xlsx or ods, and xls
 SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # files in the archive that a workbook is
+
+
+class Raw(NamedTuple):
+    """A table as it stands in a file."""
+
+    frame: Any
+    head: Head | None = None  # what stands above its rows; None if the format names the columns itself
+    separator: str = ""  # of its columns, if it is text
+    remarks: Sequence[str] = ()
 
 
 def unpacked(content: bytes) -> bytes:
@@ -36,15 +46,19 @@ def unpacked(content: bytes) -> bytes:
     check_size(len(content))
     for mark, opened in PACKED.items():
         if content.startswith(mark):
-            found = bytearray()
+            whole = bytearray()
             with opened(io.BytesIO(content)) as file:
                 while part := file.read(PART):
-                    found += part
-                    check_size(len(found))
-            return bytes(found)
+                    whole += part
+                    check_size(len(whole))
+            return bytes(whole)
     if content.startswith(b"PK") and not is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
-        names = [one.filename for one in archive.infolist() if not one.is_dir() and "__MACOSX" not in one.filename]
+        names = [
+            member.filename
+            for member in archive.infolist()
+            if not member.is_dir() and "__MACOSX" not in member.filename
+        ]
         if not SPREADSHEET & set(names):
             if len(names) != 1:
                 raise ValueError(f"the archive holds {len(names)} files, expected one: unpack it, and give one of them")
@@ -53,41 +67,39 @@ def unpacked(content: bytes) -> bytes:
     return content
 
 
-def frame_in(content: bytes, decimal: str | None) -> tuple[Any, Head | None, str, list[str]]:
-    """Read a file.
-
-    Returns:
-        A frame; what stands above its rows, or None if its columns have their names; what separates its columns, if it
-        is text; and remarks.
-    """
+def raw_table(content: bytes, decimal: str | None) -> Raw:
+    """Read a file that is not packed."""
     import pandas as pd
     import pyarrow as pa
     from pyarrow import parquet
 
     if (log := frame_of_log(content)) is not None:
-        return log[0], None, "", log[1]
+        return Raw(log[0], remarks=log[1])
     if content.startswith(b"PAR1"):
         facts = parquet.read_metadata(pa.BufferReader(content))
         check_size(facts.num_rows * facts.num_columns * CELL)
-        return pd.read_parquet(pa.BufferReader(content)), None, "", []  # Arrow's own file, as in `RunFolder.cells`
+        return Raw(pd.read_parquet(pa.BufferReader(content)))  # Arrow's own file, as in `RunFolder.cells`
     if content.startswith((b"ARROW1", b"FEA1")):
-        return pd.read_feather(pa.BufferReader(content)), None, "", []
+        return Raw(pd.read_feather(pa.BufferReader(content)))
     if content.startswith(BOOKS):
-        return *_spreadsheet(content), []
+        return _spreadsheet(content)
     content, encoding = in_utf8(content)
     remarks = [] if encoding is None else [f"read its letters as {encoding}"]
     if content[:100].lstrip()[:1] == b"<":
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if content[:100].lstrip()[:1] in (b"{", b"["):
-        return _json(content), None, "", remarks
-    return *frame_of_text(content, decimal), remarks
+        return Raw(_json(content), remarks=remarks)
+    return Raw(*frame_of_text(content, decimal), remarks)
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
-    """Cells of each row that is not blank, with its number, of a file without names; of Parquet without them."""
+    """Cells of each row that is not blank, with its number.
+
+    Unlike `raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
+    """
     content = unpacked(content)
     if content.startswith((b"PAR1", b"ARROW1", b"FEA1")):
-        frame = frame_in(content, None)[0]
+        frame = raw_table(content, None).frame
     elif content.startswith(BOOKS):
         frame = next((sheet for sheet in _sheets(content).values() if len(sheet)), None)
     else:
@@ -100,20 +112,20 @@ def _sheets(content: bytes) -> dict[str, Any]:
     """The sheets of a workbook, without names of columns."""
     import pandas as pd
 
-    found: dict[str, Any] = pd.read_excel(
+    sheets: dict[str, Any] = pd.read_excel(
         io.BytesIO(content), sheet_name=None, header=None, engine="calamine", keep_default_na=False, na_values=[""]
     )
-    return found
+    return sheets
 
 
-def _spreadsheet(content: bytes) -> tuple[Any, Head, str]:
+def _spreadsheet(content: bytes) -> Raw:
     """The first sheet with a table; notes are no table."""
     for sheet in _sheets(content).values():
         sheet = sheet.loc[:, [not sheet[name].map(is_empty).all() for name in sheet.columns]]
         head = head_of(sheet.iloc[:100].to_numpy(dtype=object).tolist())
         if head is not None and len(head.names) > 1:
             frame = sheet.iloc[head.first :].infer_objects()
-            return frame.set_axis(range(frame.shape[1]), axis=1), head, ""
+            return Raw(frame.set_axis(range(frame.shape[1]), axis=1), head)
     raise ValueError("no sheet holds a table")
 
 
@@ -124,15 +136,15 @@ def _json(content: bytes) -> Any:
     from pyarrow.json import read_json
 
     try:
-        found = json.loads(content)
+        data = json.loads(content)
     except json.JSONDecodeError as error:
         if error.msg != "Extra data":
             raise
         try:  # a record in each line
             return read_json(BufferReader(content)).flatten().to_pandas()
         except ArrowInvalid:  # with words among numbers
-            found = [json.loads(line) for line in content.splitlines() if line.strip()]
-    if isinstance(found, dict):  # the table may stand beside facts about it
-        lists = (part for part in found.values() if isinstance(part, list) and part)
-        found = next((part for part in lists if isinstance(part[0], dict)), found)
-    return pd.json_normalize(found) if isinstance(found, list) else pd.DataFrame(found)
+            data = [json.loads(line) for line in content.splitlines() if line.strip()]
+    if isinstance(data, dict):  # the table may stand beside facts about it
+        lists = (part for part in data.values() if isinstance(part, list) and part)
+        data = next((part for part in lists if isinstance(part[0], dict)), data)
+    return pd.json_normalize(data) if isinstance(data, list) else pd.DataFrame(data)

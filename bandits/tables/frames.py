@@ -8,13 +8,11 @@ from typing import Any
 
 from ..store.cache import cache_folder, write_whole
 
-__all__ = ["content_of", "is_frame", "keep", "kept", "pandas_frame"]
-
-PREFIX = "frame-"
+__all__ = ["digest_of", "is_frame", "keep", "pandas_frame", "path_in_cache"]
 
 
 def is_frame(data: Any) -> bool:
-    """Whether it is a table of a library that can hand it on, as all of today can."""
+    """Whether it is a data frame: those of pandas, polars and Arrow all export an Arrow stream."""
     return hasattr(data, "__arrow_c_stream__")
 
 
@@ -28,7 +26,7 @@ def pandas_frame(data: Any) -> Any:
     return data.reset_index() if any(name is not None for name in data.index.names) else data.reset_index(drop=True)
 
 
-def content_of(data: Any) -> bytes:
+def _as_arrow(data: Any) -> bytes:
     """The table as a file of Arrow's, the same bytes for the same table."""
     import pandas as pd
     import pyarrow as pa
@@ -46,18 +44,22 @@ def content_of(data: Any) -> bytes:
     return content
 
 
+def digest_of(content: bytes) -> str:
+    """Hash of a file's content, 16 hexadecimal digits."""
+    return hashlib.sha256(content).hexdigest()[:16]
+
+
 def keep(data: Any) -> tuple[str, str]:
     """Put a table into the cache: the name by which it is read again, and the digest of its content."""
-    content = content_of(data)
-    digest = hashlib.sha256(content).hexdigest()[:16]
-    name = f"{PREFIX}{digest}.arrow"
-    place = kept(name)
-    if not place.is_file():
-        place.parent.mkdir(parents=True, exist_ok=True)
-        write_whole(place, content)
-    return name, digest
+    content = _as_arrow(data)
+    digest = digest_of(content)
+    path = path_in_cache(f"frame-{digest}.arrow")
+    if not path.is_file():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_whole(path, content)
+    return path.name, digest
 
 
-def kept(name: str) -> Path:
+def path_in_cache(name: str) -> Path:
     """Where a table of this name is kept."""
     return cache_folder() / "tables" / name

@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from ..text.wording import shortened
+from ..text.wording import count, shortened
 from .cells import is_missing, numbers_in
 
 __all__ = ["MORE_CELLS", "Head", "head_of", "is_empty", "numbers_rows", "unique", "without_foot"]
@@ -31,7 +31,7 @@ class Head:
     """What stands above the data.
 
     Attributes:
-        names: Of the columns; empty where a column has none.
+        names: Names of the columns; empty where a column has none.
         first: Number of the first row of data.
         named: Whether a row has the names; else they are the numbers of the columns.
         remarks: Which rows were left out.
@@ -57,7 +57,7 @@ def head_of(rows: Sequence[Row]) -> Head | None:
     if not filled:
         return None
     widths = [len(rows[r]) for r in filled]
-    width = max(widths, key=lambda one: (widths.count(one), one))
+    width = max(widths, key=lambda cells: (widths.count(cells), cells))
     top = next((r for r in filled if _spans(rows[r], width)), filled[0])
     above = filled.index(top)
     below = [rows[r] for r in filled[above + 1 :]]
@@ -67,7 +67,7 @@ def head_of(rows: Sequence[Row]) -> Head | None:
         above, below = above - 1, [rows[top], *below]
         top = filled[above]
         rows[top] = ["", *rows[top]]  # as R writes the names of rows
-    remarks = [f"left out {above} line{'s' * (above > 1)} above the table"] if above else []
+    remarks = [f"left out {count(above, 'line')} above the table"] if above else []
     if _is_data(rows[top], below):
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
     first = top + 1
@@ -81,13 +81,13 @@ def head_of(rows: Sequence[Row]) -> Head | None:
 
 def unique(names: Sequence[str]) -> list[str]:
     """Names for all columns, each a different one: a, a.1, Unnamed: 2."""
-    found: list[str] = []
+    taken: list[str] = []
     for c, name in enumerate(names):
         name, again = name or f"Unnamed: {c}", 0
-        while (one := f"{name}.{again}" if again else name) in found:
+        while (candidate := f"{name}.{again}" if again else name) in taken:
             again += 1
-        found.append(one)
-    return found
+        taken.append(candidate)
+    return taken
 
 
 def without_foot(frame: Any) -> tuple[Any, list[str]]:

@@ -16,8 +16,10 @@ References:
 
 from __future__ import annotations
 
+import io
 import json
 import re
+import zipfile
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -50,11 +52,7 @@ def is_arrays(content: bytes) -> bool:
 
 
 def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
-    """A table and remarks from a log of another program; None if it is a table, or something else.
-
-    Raises:
-        ValueError: One line that says what is wrong with it.
-    """
+    """A table and remarks from a log of another program; None if it is a table, or something else."""
     if is_arrays(content):
         return _from_arrays(content)
     begin = content[:SAMPLE].decode(errors="replace").lstrip()
@@ -71,11 +69,11 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
     choices = Counter(visit.choice for visit in reader(lines))
     if not choices:
         raise ValueError("no visitor in it was shown an arm with a known outcome")
-    usual, count = choices.most_common(1)[0]
+    usual, n_usual = choices.most_common(1)[0]
     frame, remarks = _frame([visit for visit in reader(lines) if visit.choice == usual], costs)
     if len(choices) > 1:
         remarks.append(
-            f"took the {count:,} of {choices.total():,} visitors who could see the same {len(usual or ())} arms: "
+            f"took the {n_usual:,} of {choices.total():,} visitors who could see the same {len(usual or ())} arms: "
             "others had another choice"
         )
     return frame, remarks
@@ -99,10 +97,10 @@ def _frame(visits: list[Visit], costs: bool) -> tuple[Any, list[str]]:
     }
     names = dict.fromkeys(name for visit in visits for name in visit.known)
     for name in names:
-        found = [visit.known.get(name, 0) for visit in visits]
-        if any(isinstance(value, str) for value in found):
-            found = [str(visit.known.get(name, "")) for visit in visits]
-        columns[name if name not in columns else f"{name}_of_visitor"] = found
+        values = [visit.known.get(name, 0) for visit in visits]
+        if any(isinstance(value, str) for value in values):
+            values = [str(visit.known.get(name, "")) for visit in visits]
+        columns[name if name not in columns else f"{name}_of_visitor"] = values
     return pd.DataFrame(columns), remarks
 
 
@@ -111,7 +109,7 @@ def _yahoo(lines: Iterable[str]) -> Iterator[Visit]:
     for line in lines:
         head, _, rest = line.partition("|user")
         user, *pool = rest.split("|")
-        choice = tuple(sorted(words[0] for one in pool if (words := one.split())))
+        choice = tuple(sorted(words[0] for article in pool if (words := article.split())))
         time_arm_click = head.split()
         if len(time_arm_click) == 3 and time_arm_click[1] in choice:  # some lines of R6A are broken
             known = {f"feature {name}": value for name, value in _features(user) if name != "1"}  # which is always 1
@@ -125,28 +123,28 @@ def _wabbit(lines: Iterable[str]) -> Iterator[Visit]:
         if line.strip():
             block.append(line)
             continue
-        several = any(one.startswith("shared") or not _label(one) for one in block)
-        for one in [block] if several else [[one] for one in block]:
-            if one and (visit := _visit(one, several)) is not None:
+        several = any(entry.startswith("shared") or not _label(entry) for entry in block)
+        for of_visitor in [block] if several else [[entry] for entry in block]:
+            if of_visitor and (visit := _visit(of_visitor, several)) is not None:
                 yield visit
         block = []
 
 
 def _label(line: str) -> list[str]:
     """Arm, cost and probability in front of the features of a line; empty if its arm was not shown."""
-    found = SHOWN.match(line)
-    return list(found.groups()) if found else []
+    match = SHOWN.match(line)
+    return list(match.groups()) if match else []
 
 
 def _visit(block: list[str], several: bool) -> Visit | None:
-    shown = next((one for one in block if _label(one)), None)
+    shown = next((line for line in block if _label(line)), None)
     if shown is None:
         return None
     arm, cost, probability = _label(shown)
     if not several:
         return Visit(dict(_features(shown.partition("|")[2])), arm, float(cost), float(probability))
-    shared = " ".join(one.partition("|")[2] for one in block if one.startswith("shared"))
-    arms = {one: _arm_of(dict(_features(one.partition("|")[2]))) for one in block if not one.startswith("shared")}
+    shared = " ".join(line.partition("|")[2] for line in block if line.startswith("shared"))
+    arms = {line: _arm_of(dict(_features(line.partition("|")[2]))) for line in block if not line.startswith("shared")}
     choice = tuple(sorted(arms.values()))
     return Visit(dict(_features(shared)), arms[shown], float(cost), float(probability), choice)
 
@@ -178,11 +176,11 @@ def _arm_of(features: Mapping[str, Any]) -> str:
     for name in ("_tag", "id"):
         if name in features:
             return str(features[name])
-    told = {name: value for name, value in features.items() if name != "constant"}
-    if len(told) == 1:
-        name, value = next(iter(told.items()))
+    telling = {name: value for name, value in features.items() if name != "constant"}
+    if len(telling) == 1:
+        name, value = next(iter(telling.items()))
         return name if value == 1 else str(value)
-    return " ".join(name if value == 1 else f"{name}={value}" for name, value in told.items())
+    return " ".join(name if value == 1 else f"{name}={value}" for name, value in telling.items())
 
 
 def _dsjson(lines: Iterable[str]) -> Iterator[Visit]:
@@ -195,11 +193,11 @@ def _dsjson(lines: Iterable[str]) -> Iterator[Visit]:
         if (
             "_label_cost" not in event
             or event.get("_skipLearn")
-            or any(one.get("ActionTaken") is False for one in observed)
+            or any(entry.get("ActionTaken") is False for entry in observed)
         ):
             continue
         context = dict(event["c"])
-        choice = [_arm_of(dict(_flat(one))) for one in context.pop("_multi")]
+        choice = [_arm_of(dict(_flat(entry))) for entry in context.pop("_multi")]
         index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
         known = {name: value for name, value in _flat(context) if not name.startswith("_")}
         if "Timestamp" in event:
@@ -208,34 +206,31 @@ def _dsjson(lines: Iterable[str]) -> Iterator[Visit]:
         yield Visit(known, choice[index], cost, probability, tuple(sorted(choice)))
 
 
-def _flat(found: Any, name: str = "") -> Iterator[tuple[str, Any]]:
+def _flat(data: Any, name: str = "") -> Iterator[tuple[str, Any]]:
     """Features in objects and lists, however deep, by their own names."""
-    if isinstance(found, dict):
-        for key, value in found.items():
+    if isinstance(data, dict):
+        for key, value in data.items():
             yield from _flat(value, key)
-    elif isinstance(found, list) and not all(isinstance(one, int | float) for one in found):
-        for one in found:
-            yield from _flat(one, name)
-    elif isinstance(found, list):
-        yield from ((f"{name} {i}", value) for i, value in enumerate(found))
+    elif isinstance(data, list) and not all(isinstance(item, int | float) for item in data):
+        for item in data:
+            yield from _flat(item, name)
+    elif isinstance(data, list):
+        yield from ((f"{name} {i}", value) for i, value in enumerate(data))
     else:
-        yield _named(name, float(found) if isinstance(found, bool) else found)
+        yield _named(name, float(data) if isinstance(data, bool) else data)
 
 
 def _from_arrays(content: bytes) -> tuple[Any, list[str]]:
     """Arrays of ``numpy.savez``; those that are objects, such as None, are not opened."""
-    import io
-    import zipfile
-
-    found = {}
+    arrays = {}
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
         for name in archive.namelist():
             with archive.open(name) as file:
                 try:
-                    found[name.removesuffix(".npy")] = np.lib.format.read_array(file, allow_pickle=False)
+                    arrays[name.removesuffix(".npy")] = np.lib.format.read_array(file, allow_pickle=False)
                 except ValueError:
                     continue
-    return frame_of_feedback(found), []
+    return frame_of_feedback(arrays), []
 
 
 def frame_of_feedback(feedback: Mapping[str, Any]) -> Any:

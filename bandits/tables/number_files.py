@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-from pathlib import Path
 from typing import Any
 
 from ..errors import in_one_line
 from .cells import numbers_in, value_of
+from .files import content_of
 from .formats import rows_in
 
 __all__ = ["ENDINGS", "read_numbers"]
@@ -25,10 +25,9 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     Raises:
         ValueError: The file cannot be read, holds no cells, or a cell is not a number: one line that says which.
     """
+    content = content_of(os.fspath(file))
     try:
-        rows = rows_in(Path(file).expanduser().read_bytes())
-    except OSError as error:
-        raise ValueError(f"cannot read {file}: {error.strerror or error}") from error
+        rows = rows_in(content)
     except Exception as error:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
     if not rows:
@@ -36,17 +35,19 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     return [[_number(cell, f"{file}: row {r}, column {c}") for c, cell in enumerate(row, 1)] for r, row in rows]
 
 
-def _number(cell: Any, place: str) -> float | None:
+def _number(cell: Any, where: str) -> float | None:
     cell = cell.strip() if isinstance(cell, str) else cell
     if cell is None or cell == "":
         return None
     try:
         return float(cell)
     except (TypeError, ValueError):
-        found = numbers_in([cell]) if isinstance(cell, str) else None
-    if not found:
+        numbers = numbers_in([cell]) if isinstance(cell, str) else None
+    if not numbers:
         rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
-        raise ValueError(f"{place}: {str(cell)!r} is not a number; {rule}")
-    if found[cell].unclear:
-        raise ValueError(f"{place}: {cell!r} may be {value_of(found[cell], ','):g} or {value_of(found[cell], '.'):g}")
-    return value_of(found[cell], ".")
+        raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
+    if numbers[cell].unclear:
+        raise ValueError(
+            f"{where}: {cell!r} may be {value_of(numbers[cell], ','):g} or {value_of(numbers[cell], '.'):g}"
+        )
+    return value_of(numbers[cell], ".")

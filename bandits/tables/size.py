@@ -1,4 +1,4 @@
-"""Whether a table fits into the memory: better refused at once than after minutes, by the system, with all else."""
+"""Whether a table fits into the memory: if not, it is refused at once, before the system kills the process."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ def check_size(size: int) -> None:
     """Refuse a file of so many bytes, unpacked, that would not fit.
 
     Raises:
-        ValueError: It says how much memory is needed, and there.
+        ValueError: It says how much memory is needed, and how much there is.
     """
-    needed, there = MOST_TIMES * size, memory()
-    if needed > there:
+    needed, available = MOST_TIMES * size, memory()
+    if needed > available:
         raise ValueError(
-            f"reading it takes some {needed / 1e9:.1f} GB of memory, and there are {there / 1e9:.1f} GB: take a part "
-            "of its rows, or only the columns that you need"
+            f"reading it takes some {needed / 1e9:.1f} GB of memory, and there are {available / 1e9:.1f} GB: take a "
+            "part of its rows, or only the columns that you need"
         )
 
 

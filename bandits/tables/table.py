@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,10 +22,10 @@ YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false"
 
 @dataclass(frozen=True, eq=False)
 class Table:
-    """What somebody brought.
+    """A table that was read and cleaned.
 
     Attributes:
-        name: Of the file, for messages.
+        name: Name of the file, for messages.
         frame: A pandas frame. Names of columns are texts without spaces around them; numbers are numbers.
         remarks: What was assumed while reading, a sentence each, for people to see under a result.
         written: Columns of numbers with a unit, as they were written.
@@ -65,9 +65,9 @@ class Table:
             return name
         if _same(name) in map(_same, self.empty):
             raise ValueError(f"{self.name}: column '{name}' is empty")
-        found = [str(one) for one in self.frame.columns if _same(one) == _same(name)]
-        if len(found) == 1:
-            return found[0]
+        matches = [str(column) for column in self.frame.columns if _same(column) == _same(name)]
+        if len(matches) == 1:
+            return matches[0]
         known = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
         if not self.named:
             raise ValueError(
@@ -88,14 +88,14 @@ class Table:
         """A column as finite numbers, 1 for yes and 0 for no.
 
         Args:
-            name: Of the column.
+            name: Name of the column.
             what: What the numbers are, for messages.
             whole: Whether they count something: then 1,250 can only be 1250.
 
         Raises:
             ValueError: It is something else, or it does not show what its numbers are.
         """
-        column, place = self.column(name), f"{self.name}: column '{name}'"
+        column, where = self.column(name), f"{self.name}: column '{name}'"
         if is_words(column):
             unclear = _unclear(column) if whole else None
             decimal = None if unclear is None else "." if "," in unclear else ","
@@ -103,17 +103,21 @@ class Table:
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
             if not words.isin(YES).all():
-                raise ValueError(f"{place} {_what_is_wrong(column, what)}")
+                raise ValueError(f"{where} {_what_is_wrong(column, what)}")
             column = column.astype(str).str.lower().map(YES)
         try:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
         except (TypeError, ValueError) as error:
-            raise ValueError(f"{place} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
+            raise ValueError(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
         bad = np.flatnonzero(~np.isfinite(values))
         if bad.size:
-            found = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
-            raise ValueError(f"{place}, row {bad[0] + 1} is {found}, expected a finite number")
+            value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
+            raise ValueError(f"{where}, row {bad[0] + 1} is {value}, expected a finite number")
         return values
+
+    def matrix(self, names: Sequence[str], what: str = "features") -> FloatArray:
+        """Several columns as `numbers`, side by side: (n, len(names))."""
+        return np.stack([self.numbers(name, what) for name in names], axis=1)
 
     def times(self, name: str) -> Any:
         """A column as times of pandas; None if it holds none. `bandits.tables.times.clock` makes features of them.
@@ -132,23 +136,27 @@ class Table:
         Raises:
             ValueError: An entry is missing, or there are too many different ones.
         """
-        column, place, one = self.column(name), f"{self.name}: column '{name}'", f"a{'n' * (what[0] in 'aeiou')} {what}"
+        column, where, expected = (
+            self.column(name),
+            f"{self.name}: column '{name}'",
+            f"a{'n' * (what[0] in 'aeiou')} {what}",
+        )
         column = self.written.get(self.find(name), column)
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
-            raise ValueError(f"{place}, row {missing[0] + 1} is empty, expected {one}")
-        codes, found = column.factorize()
-        if len(found) > MOST_CHOICES:
-            raise ValueError(f"{place} holds {len(found)} different values: is it {one}?")
-        values = sorted(found.tolist(), key=lambda value: (isinstance(value, str), value))
+            raise ValueError(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
+        codes, different = column.factorize()
+        if len(different) > MOST_CHOICES:
+            raise ValueError(f"{where} holds {len(different)} different values: is it {expected}?")
+        values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
         number = {value: k for k, value in enumerate(values)}
-        return values, np.array([number[value] for value in found.tolist()], dtype=np.int64)[codes]
+        return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
 
 
 def _same(name: Any) -> str:
     """What names have in common that people take for the same."""
     text = unicodedata.normalize("NFKC", str(name)).casefold()
-    return "".join(one for one in text if one.isalnum()) or text
+    return "".join(letter for letter in text if letter.isalnum()) or text
 
 
 def _unclear(column: Any) -> str | None:

@@ -15,7 +15,7 @@ from .layout import MORE_CELLS, Head, head_of
 __all__ = ["frame_of_text", "in_utf8", "rows_of_text"]
 
 SAMPLE = 1 << 16  # characters that show how a file is written
-MOST_ROWS = 100  # of these
+MOST_ROWS = 100  # of this sample
 SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # of equals, the first
 IN_WORDS = "^~: "  # separators that also stand in texts: they must cut every line
 NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
@@ -43,9 +43,9 @@ def in_utf8(content: bytes) -> tuple[bytes, str | None]:
     import chardet
 
     usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
-    found = chardet.detect(content, encoding_era=usual)
-    if (encoding := found["encoding"]) is None:
-        raise ValueError(f"it is {found['mime_type']}: give text, a spreadsheet, JSON, Parquet or Feather")
+    guess = chardet.detect(content, encoding_era=usual)
+    if (encoding := guess["encoding"]) is None:
+        raise ValueError(f"it is {guess['mime_type']}: give text, a spreadsheet, JSON, Parquet or Feather")
     return content.decode(encoding, errors="replace").encode(), encoding
 
 

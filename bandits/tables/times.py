@@ -49,10 +49,10 @@ def times_in(column: Any) -> Any:
         return None
     texts = pd.Series(cells, dtype=str).str.replace(OFFSET, "", regex=True)
     form = "ISO8601" if re.match(r"\d{4}-", texts[0]) else "mixed"
-    found = pd.to_datetime(texts, format=form, dayfirst=form == "mixed" and _day_first(column, texts), errors="coerce")
-    if found.isna().any():
+    times = pd.to_datetime(texts, format=form, dayfirst=form == "mixed" and _day_first(column, texts), errors="coerce")
+    if times.isna().any():
         return None
-    return pd.Series(found.reindex([*range(len(cells)), -1]).to_numpy()[codes], column.index, name=column.name)
+    return pd.Series(times.reindex([*range(len(cells)), -1]).to_numpy()[codes], column.index, name=column.name)
 
 
 def _day_first(column: Any, texts: Any) -> bool:
@@ -74,16 +74,16 @@ def _day_first(column: Any, texts: Any) -> bool:
 def clock(times: Any) -> dict[str, list[FloatArray]]:
     """Features of times: two for each of the hour, the weekday and the month, if it varies.
 
-    They are the place on a round dial, so that midnight is near to both 11 pm and 1 am.
+    They are the position on a round dial, so that midnight is near to both 11 pm and 1 am.
     """
     parts = {
         "hour": (times.dt.hour + times.dt.minute / 60) / 24,
         "weekday": times.dt.day_of_week / 7,
         "month": (times.dt.month - 1) / 12,
     }
-    found = {}
+    features = {}
     for name, turn in parts.items():
         if turn.nunique() > 1:
             angle = 2 * np.pi * turn.to_numpy(np.float64)
-            found[name] = [np.sin(angle).round(12), np.cos(angle).round(12)]  # the same on every machine
-    return found
+            features[name] = [np.sin(angle).round(12), np.cos(angle).round(12)]  # the same on every machine
+    return features

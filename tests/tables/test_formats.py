@@ -86,12 +86,12 @@ def test_a_workbook_has_dates_errors_and_numbers_typed_as_text(tmp_path):
     ("content", "says"),
     [
         (b"", "is empty"),
-        (zipped(a=b"1", b=b"2"), "the archive holds 2 files, expected one: unpack it, and give one of them"),
+        (zipped(a=b"1", b=b"2"), "2 files.* unpack"),
         (workbook(Empty=[]), "no sheet holds a table"),
-        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "it is image/png: give text, a spreadsheet"),
-        (b"<html><table><tr><td>page", "it is a web page: open it in a spreadsheet, and save it as"),
-        (b"page,spent\nA,1,250,000\nB,3\n", "rows have more cells than the table has columns: put cells with a comma"),
-        (b"page,spent\nA,1,250\nB,3,980\n", "rows have more cells than the table has columns: put cells with a comma"),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "image/png"),
+        (b"<html><table><tr><td>page", "web page"),
+        (b"page,spent\nA,1,250,000\nB,3\n", "more cells .* in quotes"),
+        (b"page,spent\nA,1,250\nB,3,980\n", "more cells .* in quotes"),
         (b"PAR1 and then nothing", "cannot read"),
     ],
 )

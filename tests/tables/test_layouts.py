@@ -55,9 +55,9 @@ def test_a_table_is_the_same_however_it_was_saved(tmp_path, content, remarks):
 
 
 def test_a_comma_beside_semicolons_is_a_question(tmp_path):
-    """Read as 1.25, a bundle that brings 250 a visitor lost against a single that brings 196."""
+    """Read as 1.25, a bundle that brings 250 a visitor would lose against a single that brings 196."""
     content = "offer;spent\nbundle;1,250\nsingle;980\n"
-    with pytest.raises(ValueError, match=r"holds 1,250: does the comma stand before decimals, or between thousands\?"):
+    with pytest.raises(ValueError, match=r"holds 1,250: .* --decimal"):
         table_of(tmp_path, content).numbers("spent")
     assert table_of(tmp_path, content, decimal=".").numbers("spent").tolist() == [1250, 980]
     assert table_of(tmp_path, content, decimal=",").numbers("spent").tolist() == [1.25, 980]
@@ -76,7 +76,7 @@ def test_names_are_found_in_any_spelling_of_spaces_and_case(tmp_path):
 
 def test_a_file_without_names_says_so_and_how_to_name_columns(tmp_path):
     table = table_of(tmp_path, "1,0,1,0,2\n0,1,1,0,1\n1,1,0,0,0\n0,0,1,1,2\n")
-    with pytest.raises(ValueError, match=r"has no column 'dose': its first line holds data, not names\. Put a line of"):
+    with pytest.raises(ValueError, match=r"has no column 'dose': .* numbers: 1, 2, 3, 4, 5"):
         table.numbers("dose")
     assert table.numbers("5").tolist() == [2, 1, 0, 2]
 
@@ -103,5 +103,5 @@ def test_old_encodings_are_recognised_and_told(tmp_path, encoding):
 def test_what_counts_something_has_no_decimals(tmp_path):
     table = table_of(tmp_path, "variant;visitors\nA;10.000\nB;10.040\n")
     assert table.numbers("visitors", whole=True).tolist() == [10_000, 10_040]
-    with pytest.raises(ValueError, match=r"holds 10\.000: does the point stand before decimals"):
+    with pytest.raises(ValueError, match=r"holds 10\.000: .* --decimal"):
         table.numbers("visitors")

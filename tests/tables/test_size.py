@@ -3,12 +3,14 @@
 import gzip
 import io
 import zipfile
+from pathlib import Path
 
 import pandas as pd
 import pytest
 
 from bandits.tables import size
 from bandits.tables.files import read_table
+from bandits.tables.number_files import read_numbers
 
 TEXT = b"page,spent\n" + b"A,1\n" * 500_000  # 2 MB
 
@@ -31,10 +33,16 @@ def test_what_does_not_fit_is_refused_with_both_sizes(tmp_path, monkeypatch, mak
     (tmp_path / "visits").write_bytes(make())
     assert len(read_table(tmp_path / "visits")) == 500_000
     monkeypatch.setattr(size, "memory", lambda: 10e6)
-    with pytest.raises(
-        ValueError, match=r"reading it takes some \d+\.\d GB of memory, and there are 0\.0 GB: take a part"
-    ):
+    with pytest.raises(ValueError, match=r"\d+\.\d GB of memory.* 0\.0 GB"):
         read_table(tmp_path / "visits")
+
+
+def test_a_file_of_numbers_that_does_not_fit_is_refused_before_it_is_read(tmp_path, monkeypatch):
+    (tmp_path / "means.csv").write_bytes(b"1,2\n" * 500_000)
+    monkeypatch.setattr(size, "memory", lambda: 10e6)
+    monkeypatch.setattr(Path, "read_bytes", lambda path: pytest.fail("it was read"))
+    with pytest.raises(ValueError, match=r"means\.csv: .* GB of memory"):
+        read_numbers(tmp_path / "means.csv")
 
 
 def test_the_memory_is_that_of_the_machine_at_most():

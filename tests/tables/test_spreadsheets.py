@@ -33,7 +33,7 @@ def test_points_and_commas_mean_what_the_column_shows(tmp_path, written, meant):
 def test_what_may_be_thousands_or_decimals_is_refused(tmp_path):
     path = tmp_path / "table.csv"
     path.write_text("arm;x\nA;1.502\nB;2.301\n")
-    with pytest.raises(ValueError, match=r"'x' holds 1\.502: does the point stand before decimals, or between"):
+    with pytest.raises(ValueError, match=r"'x' holds 1\.502: .* --decimal"):
         read_table(str(path)).numbers("x")
 
 
@@ -66,14 +66,14 @@ def test_a_comma_in_a_quoted_header_separates_nothing(tmp_path):
 
 
 def test_an_arm_has_one_name_in_all_of_a_large_file(tmp_path):
-    """Pandas reads it in parts: where some have words, 1 and "1" were two arms."""
-    rest = ";0" * 1000
-    arms = column(tmp_path, *[f"1{rest}"] * 1100, f"new{rest}", header="x;arm" + ";x" * 1000)
+    """Pandas can read a million cells at a time: if only some parts have words, 1 and "1" would be two arms."""
+    rest = ";0" * 40
+    arms = column(tmp_path, *[f"1{rest}"] * 30_000, f"new{rest}", header="x;arm" + ";x" * 40)
     assert set(arms) == {"1", "new"}
 
 
 def test_decimals_of_a_database_are_numbers(tmp_path):
-    """They were words: too many to describe a visitor, and 7.867 might have been thousands."""
+    """As words they would be too many to describe a visitor, and 7.867 might be thousands."""
     path = tmp_path / "table.parquet"
     pd.DataFrame({"arm": ["A", "B"], "price": [Decimal("7.867"), None]}).to_parquet(path)
     table = read_table(str(path)).frame

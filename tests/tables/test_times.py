@@ -33,7 +33,7 @@ def test_times_are_read_in_every_usual_spelling(form):
 
 @pytest.mark.parametrize("form", ["%Y/%m/%d %H:%M", "%Y.%m.%d %H:%M"])
 def test_a_date_that_begins_with_the_year_has_its_day_last(form):
-    """Read as one that begins with its day, 2026/05/02 was in February."""
+    """Read as one that begins with its day, 2026/05/02 would be in February."""
     expected = pd.to_datetime(["2026-05-02 10:00", "2026-05-03 11:30"])
     assert (times(expected.strftime(form).tolist()).to_numpy() == expected.to_numpy()).all()
 
@@ -51,7 +51,7 @@ def test_words_and_missing_times():
 
 
 def test_a_date_that_may_be_two_is_a_question():
-    with pytest.raises(ValueError, match=r"'when' holds 1/2/2026: is the day first, or the month\? Write dates like"):
+    with pytest.raises(ValueError, match=r"'when' holds 1/2/2026: .* 2026-03-31"):
         times(["1/2/2026", "3/4/2026"])
 
 
