@@ -24,6 +24,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.spending import best_plan
 
+from ..lists._places import prices_of
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import probabilities
 
@@ -35,7 +36,6 @@ class Budget:
     """Arms that spend a budget: ads that are paid for by the click, seats to be sold, and the like.
 
     Args:
-        streams: Random streams of the batch.
         budget: How many units may be spent until the horizon; one number for each resource if there are several.
         means: Probability that each arm pays.
         costs: Probability that each arm spends a unit; one list for each resource if there are several. Default: it
@@ -67,12 +67,10 @@ class Budget:
             raise ValueError(f"budget must be at least 1, for an arm spends one unit at a time, got {budget}")
         if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
             raise ValueError("say how often each arm pays, means=[...], or how many arms to draw, n_arms=5")
-        pays, spends = _drawn(streams, n_arms) if means is None else _given(streams, means, costs, len(budgets))
+        pays, spends = _drawn(streams, n_arms) if means is None else _declared(streams, means, costs, len(budgets))
         if len(spends) != len(budgets):
             raise ValueError(f"budget has {len(budgets)} entries, and costs are of {len(spends)} resources")
-        worth = np.ones(len(pays)) if prices is None else np.array(prices, dtype=np.float64)
-        if worth.shape != (len(pays),) or not ((worth > 0) & np.isfinite(worth)).all():
-            raise ValueError(f"prices must be {len(pays)} positive numbers, one for each arm, got {worth.tolist()}")
+        worth = prices_of(prices, len(pays))
         shape = (len(pays) + 1, streams.size)  # the last arm skips the round
         self._pays, self._spends = np.zeros(shape), np.zeros((len(budgets), *shape))
         self._pays[:-1], self._spends[:, :-1] = pays, spends
@@ -113,7 +111,7 @@ class Budget:
         """None is known of the form ``constant * log(t)``."""
 
 
-def _given(
+def _declared(
     streams: Streams, means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """How often each arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""

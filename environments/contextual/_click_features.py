@@ -8,11 +8,12 @@ from typing import Any
 import numpy as np
 
 from bandits.protocol import FloatArray
+from bandits.tables.columns import is_number
 from bandits.tables.table import Table
 from bandits.tables.times import clock
+from bandits.text.wording import count
 
-from ._click_propensities import is_number
-from ._data import OUTCOME, PROPENSITY
+from ._data import OUTCOME, PROPENSITY, snake_case
 
 __all__ = ["described", "standard_columns"]
 
@@ -26,11 +27,7 @@ def described(
 ) -> tuple[dict[str, list[FloatArray]], list[str]]:
     """What describes the visitor, by the name of its column, and which columns were left out, with the reason.
 
-    Args:
-        log: The table.
-        rest: Columns that may be features.
-        asked: Columns that are; None takes those that can be.
-        reward: What each row gave, (n,).
+    The columns that were ``asked`` for are taken, or else those of the ``rest`` that can be. ``reward`` is (n,).
     """
     columns: dict[str, list[FloatArray]] = {}
     left_out: list[str] = []
@@ -41,14 +38,15 @@ def described(
             left_out.append(f"{name} ({reason})")
             continue
         numbers = _as_numbers(log, name, column)
-        found = {what: some for what, one in numbers.items() if (some := [part for part in one if part.std() > 0])}
-        if not found:
+        varying = {what: [part for part in parts if part.std() > 0] for what, parts in numbers.items()}
+        varying = {what: parts for what, parts in varying.items() if parts}
+        if not varying:
             left_out.append(f"{name} (always the same)")
-        for what, some in found.items():
-            if asked is None and sum(map(len, columns.values())) + len(some) > MOST_FEATURES:
+        for what, parts in varying.items():
+            if asked is None and sum(map(len, columns.values())) + len(parts) > MOST_FEATURES:
                 left_out.append(what)
             else:
-                columns[what] = some
+                columns[what] = parts
     return columns, left_out
 
 
@@ -68,21 +66,21 @@ def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
 def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray]]:
     """Numbers by what they describe: those of a column, of its lists, of its times, or one for each of its words."""
     if _holds_lists(column):
-        return {str(name): _from_lists(log, name, column)}
+        return {name: _from_lists(log, name, column)}
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
             raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
         parts = clock(times)
         if (times.max() - times.min()).days < YEAR:  # else a month is when the log was written, not a season
             parts.pop("month", None)
-        return {f"{part} of {name}": found for part, found in parts.items()}
+        return {f"{part} of {name}": waves for part, waves in parts.items()}
     if is_number(column):
-        return {str(name): [log.numbers(name)]}
+        return {name: [log.numbers(name)]}
     texts = _words(column)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
         raise ValueError(f"{log.name}: column '{name}' holds {len(words):,} different words, at most {MOST_WORDS}")
-    return {str(name): [(texts == word).astype(np.float64) for word in words]}
+    return {name: [(texts == word).astype(np.float64) for word in words]}
 
 
 def _words(column: Any) -> Any:
@@ -106,9 +104,9 @@ def _from_lists(log: Table, name: str, column: Any) -> list[FloatArray]:
         ) from error
 
 
-def _unfit(log: Table, name: Any, column: Any, reward: FloatArray) -> str | None:
+def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:
     """Why a column does not describe visitors; None if it may."""
-    if str(name).strip().lower().replace(" ", "_") in OUTCOME | PROPENSITY:
+    if snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
     if column.isna().all():
         return "empty"
@@ -121,7 +119,7 @@ def _unfit(log: Table, name: Any, column: Any, reward: FloatArray) -> str | None
     except ValueError as error:
         return str(error).partition("holds ")[2]
     if (times or is_number(column)) and (missing := int(column.isna().sum())):
-        return f"empty in {missing:,} row{'s' * (missing > 1)}"
+        return f"empty in {count(missing, 'row')}"
     if times:
         return None
     if not is_number(column):

@@ -22,7 +22,7 @@ import numpy as np
 from bandits.protocol import FloatArray, IntArray
 from bandits.tables.table import Table
 
-__all__ = ["EQUAL", "SHARES", "check_propensities", "is_number", "propensities"]
+__all__ = ["EQUAL", "SHARES", "check_propensities", "propensities"]
 
 EQUAL, SHARES = "equal", "shares"  # in place of a column of propensities
 LEAST_WEALTH = 2000.0  # at which a log is refused
@@ -32,11 +32,7 @@ MOST_NAMED = 5  # arms in a message
 
 
 def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[Any]) -> FloatArray:
-    """The probability with which each row's arm was shown, (n,).
-
-    Raises:
-        ValueError: One line that says what is wrong with them.
-    """
+    """The probability with which each row's arm was shown, (n,), from the column of this name, checked."""
     if name is None:
         raise ValueError(
             f"{log.name}: which column holds the propensities, the probability with which each arm was shown? Without "
@@ -48,20 +44,15 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
     if name == SHARES and name not in log.frame.columns:
         shares: FloatArray = (np.bincount(shown) / len(shown))[shown]
         return shares
-    place = f"{log.name}: column '{name}'"
-    found = log.numbers(name, "propensities")
-    bad = np.flatnonzero((found <= 0) | (found > 1))
+    where = f"{log.name}: column '{name}'"
+    values = log.numbers(name, "propensities")
+    bad = np.flatnonzero((values <= 0) | (values > 1))
     if bad.size:
         raise ValueError(
-            f"{place}, row {bad[0] + 1} is {found[bad[0]]:g}, expected a probability above 0 and at most 1: "
-            + ("divide percentages by 100" if 1 < found.max() <= 100 else "an arm that was shown had one")
+            f"{where}, row {bad[0] + 1} is {values[bad[0]]:g}, expected a probability above 0 and at most 1: "
+            + ("divide percentages by 100" if 1 < values.max() <= 100 else "an arm that was shown had one")
         )
-    return found
-
-
-def is_number(column: Any) -> bool:
-    """Whether a column of a table holds numbers, or true and false."""
-    return column.dtype.kind in "biuf" or str(column.dtype).lower().startswith(("int", "uint", "float", "bool"))
+    return values
 
 
 @dataclass(frozen=True)
@@ -83,30 +74,27 @@ def check_propensities(
     shown: IntArray, propensity: FloatArray, features: Mapping[str, Sequence[FloatArray]], arms: Sequence[Any],
     path: str, equal: bool,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Refuse propensities that the log contradicts.
+    """Refuse propensities that the log contradicts, and say which visitors saw an arm too often or too rarely.
 
     Args:
         shown: Number of the arm of each row, (n,).
-        propensity: Its probability, (n,).
+        propensity: Probability of that arm, (n,).
         features: What was known of visitors: some columns (n,) for each name.
         arms: Names of the arms.
-        path: Of the log, for the message.
+        path: Name of the log's file, for the message.
         equal: Whether the propensities are only said to be equal.
-
-    Raises:
-        ValueError: One line that says which visitors saw an arm too often or too rarely.
     """
     if len(shown) > MOST_CHECKED:  # at random: sites may show arms in turn
-        some = np.sort(np.random.default_rng(0).choice(len(shown), MOST_CHECKED, replace=False))
-        features = {name: [column[some] for column in columns] for name, columns in features.items()}
+        sample = np.sort(np.random.default_rng(0).choice(len(shown), MOST_CHECKED, replace=False))
+        features = {name: [column[sample] for column in columns] for name, columns in features.items()}
     else:
-        some = np.arange(len(shown))
-    n_arms, drawn, likely = len(arms), shown[some], propensity[some]
-    bets = [_bet(None, np.zeros(len(some), dtype=np.int64), drawn, likely, n_arms)]
-    bets += [_bet(name, _groups(one), drawn, likely, n_arms) for name, found in features.items() for one in found]
-    if max(one.wealth for one in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
+        sample = np.arange(len(shown))
+    n_arms, drawn, likely = len(arms), shown[sample], propensity[sample]
+    bets = [_bet(None, np.zeros(len(sample), dtype=np.int64), drawn, likely, n_arms)]
+    bets += [_bet(name, _groups(part), drawn, likely, n_arms) for name in features for part in features[name]]
+    if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
         return
-    worst = bets[0] if bets[0].wealth > math.log(LEAST_WEALTH) else max(bets, key=lambda one: one.wealth)
+    worst = bets[0] if bets[0].wealth > math.log(LEAST_WEALTH) else max(bets, key=lambda bet: bet.wealth)
     arm, n, rows = arms[worst.arm], len(shown), np.bincount(shown, minlength=n_arms)
     if worst.name is not None:
         raise ValueError(
@@ -122,10 +110,10 @@ def check_propensities(
             f"every visitor was drawn with these chances, say --propensity {SHARES}, in Python propensity='{SHARES}'. "
             "If an arm was not always there, keep the rows of a time when all were"
         )
-    say = rows[worst.arm] * n / (1 / propensity[shown == worst.arm]).sum()
+    expected = rows[worst.arm] * n / (1 / propensity[shown == worst.arm]).sum()
     raise ValueError(
         f"{path}: the propensities do not fit: arm {arm!r} was shown in {rows[worst.arm]:,} of {n:,} rows, where they "
-        f"say {say:,.0f}. Is it another column, or was the arm not always there?"
+        f"say {expected:,.0f}. Is it another column, or was the arm not always there?"
     )
 
 
@@ -135,26 +123,26 @@ def _percent(share: float) -> str:
 
 def _groups(column: FloatArray) -> IntArray:
     """Visitors in up to four groups: quarters by their number, or the two values of a column that has two."""
-    found: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
-    return found if found.any() else (column > column.min()).astype(np.int64)
+    group: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
+    return group if group.any() else (column > column.min()).astype(np.int64)
 
 
 def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int) -> _Bet:
     """Bet on every arm in every group, that it was shown too often and too rarely, with stakes of many sizes."""
     size = np.bincount(group)
-    code, count = group * n_arms + shown, len(size) * n_arms
-    rows, visitors = np.bincount(code, minlength=count), np.repeat(size, n_arms)
+    code, n_bets = group * n_arms + shown, len(size) * n_arms
+    rows, visitors = np.bincount(code, minlength=n_bets), np.repeat(size, n_arms)
     slack = TOLERATED / np.sqrt(np.maximum(visitors, 1) / len(shown))
     weight, most = 1 / propensity, float((1 / propensity).max())
     won = []
     for halving in range(1, 6 + math.ceil(math.log2(most))):
         stake = 0.5**halving / (1 + slack)
         of_row = np.log1p(stake[code] * (weight - 1 - slack[code]))
-        won.append(np.bincount(code, of_row, count) + (visitors - rows) * np.log1p(-stake * (1 + slack)))
+        won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(-stake * (1 + slack)))
     for halving in range(1, 6):
         stake = 0.5**halving / (most + slack)
         of_row = np.log1p(stake[code] * (1 - slack[code] - weight))
-        won.append(np.bincount(code, of_row, count) + (visitors - rows) * np.log1p(stake * (1 - slack)))
+        won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(stake * (1 - slack)))
     wealth = np.array(won)
     best = wealth.max()
     return _Bet(name, int(wealth.max(axis=0).argmax()) % n_arms, float(best + np.log(np.exp(wealth - best).mean())))

@@ -16,8 +16,8 @@ from ._clicks import ClickLog
 
 __all__ = ["features_of", "fit_rates", "held_out_rates"]
 
-PULL = 4.0  # of the shared coefficients on those of an arm: these differ by about 1/2, unless the log says otherwise
-WEAK = 1e-3  # of 0 on the shared ones
+PULL = 4.0  # how strongly an arm's coefficients are drawn to the shared ones: a prior with standard deviation 1/2
+WEAK = 1e-3  # how strongly the shared ones are drawn to 0
 
 
 def features_of(log: ClickLog) -> FloatArray:
@@ -43,12 +43,12 @@ def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
 @lru_cache(maxsize=4)
 def held_out_rates(log: ClickLog) -> FloatArray:
     """The fitted rate of each row's own arm, (n,), by a fit to the other half of the log."""
-    x, found = features_of(log), np.empty(len(log.action))
+    x, rates = features_of(log), np.empty(len(log.action))
     for half in (0, 1):
         theta = fit_rates(log, 1 - half, 2)
         mine = _rows_of(log, half, 2)
-        found[mine] = 1 / (1 + np.exp(-(x[mine] * theta[log.action[mine]]).sum(axis=1)))
-    return found.round(9)
+        rates[mine] = 1 / (1 + np.exp(-(x[mine] * theta[log.action[mine]]).sum(axis=1)))
+    return rates.round(9)
 
 
 def _rows_of(log: ClickLog, first: int, every: int) -> IntArray:

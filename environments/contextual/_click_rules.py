@@ -2,7 +2,7 @@
 
 The groups of a feature are its words, quarters of the visitors by a number, or parts of the day, week or year. Which
 arm is best for a group is learnt from one half of the log, and what the rule brings is measured on the other half; then
-the halves change places. So a rule that fits noise brings nothing.
+the halves are swapped. So a rule that fits noise brings nothing.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from typing import Any
 import numpy as np
 
 from bandits.protocol import FloatArray, IntArray
+from bandits.tables.columns import is_number
 from bandits.tables.table import Table
 from bandits.tables.times import MONTHS, WEEKDAYS
 from bandits.text.wording import listed
 
 from ._click_features import MOST_WORDS
-from ._click_propensities import is_number
 
 __all__ = ["best_rule"]
 
@@ -50,14 +50,14 @@ class Groups:
     def described(self, chosen: Any) -> str:
         """Some of the groups (G,) in words; neighbours on a scale are one."""
         if self.names is not None:
-            return listed([name for name, one in zip(self.names, chosen, strict=True) if one], "or")
-        found = []
-        for one, parts in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
+            return listed([name for name, is_chosen in zip(self.names, chosen, strict=True) if is_chosen], "or")
+        phrases = []
+        for is_chosen, parts in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
             first, *_, last = [*parts] * 2
-            if one:
+            if is_chosen:
                 begin, end = self.ends[first - 1], self.ends[min(last, len(self.ends) - 1)]
-                found.append(self.scale[0 if first == 0 else 2 if last == len(self.ends) else 1].format(begin, end))
-        return " or ".join(found)
+                phrases.append(self.scale[0 if first == 0 else 2 if last == len(self.ends) else 1].format(begin, end))
+        return " or ".join(phrases)
 
 
 def best_rule(
@@ -74,7 +74,7 @@ def best_rule(
 
     grouped = {name: groups for name in features if (groups := _groups(log, name)) is not None}
     half = np.random.default_rng(0).permutation(len(shown)) % 2 == 0
-    found: dict[str, Any] | None = None
+    rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
         group, shape = groups.code, (len(groups), len(arms))
         value, gain = np.empty((2, len(shown)))
@@ -87,13 +87,13 @@ def best_rule(
             gain[rest] *= np.where(follows, 1, -1)
         spread = gain.std() / np.sqrt(len(gain))
         p = float(ndtr(-gain.mean() / spread)) * len(grouped) if spread > 0 else 1.0
-        if p < LEVEL and (found is None or p < found["p"]):
+        if p < LEVEL and (rule is None or p < rule["p"]):
             everybody = np.ones(len(shown), dtype=np.bool_)
             best = _means(group, shown, reward, 1 / propensity, everybody, shape)[0].argmax(axis=1)
             show = [[arms[k], groups.described(best == k)] for k in dict.fromkeys(best.tolist())]
-            found = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
-            found["error"] = float(value.std() / np.sqrt(len(value)))
-    return found if found is not None and len(found["show"]) > 1 else None
+            rule = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
+            rule["error"] = float(value.std() / np.sqrt(len(value)))
+    return rule if rule is not None and len(rule["show"]) > 1 else None
 
 
 def _means(
@@ -102,11 +102,11 @@ def _means(
     """Mean reward of each arm in each group (G, K), and of each arm (K,), where it was shown, and that of all."""
     code, size = group[rows] * shape[1] + shown[rows], shape[0] * shape[1]
     total = np.bincount(code, weight[rows] * reward[rows], size).reshape(shape)
-    count = np.bincount(code, weight[rows], size).reshape(shape)
+    weights = np.bincount(code, weight[rows], size).reshape(shape)
     means, alone = np.full(shape, -np.inf), np.full(shape[1], -np.inf)
-    np.divide(total, count, out=means, where=count > 0)
-    np.divide(total.sum(axis=0), count.sum(axis=0), out=alone, where=count.sum(axis=0) > 0)
-    return means, alone, float(total.sum() / count.sum())
+    np.divide(total, weights, out=means, where=weights > 0)
+    np.divide(total.sum(axis=0), weights.sum(axis=0), out=alone, where=weights.sum(axis=0) > 0)
+    return means, alone, float(total.sum() / weights.sum())
 
 
 def _groups(log: Table, name: str) -> Groups | None:

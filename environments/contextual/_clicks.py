@@ -22,7 +22,8 @@ from bandits.tables.table import Table
 from ._click_features import described, standard_columns
 from ._click_propensities import EQUAL, check_propensities, propensities
 from ._click_rules import best_rule
-from ._data import OUTCOME, PROPENSITY, SHOWN, context_of
+from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
+from ._rows import context_of
 
 __all__ = ["BUILT_IN", "ClickLog", "click_log", "news_like"]
 
@@ -39,9 +40,8 @@ class ClickLog:
     """A log of n rows.
 
     Attributes:
-        name: Of the file.
-        features: Of the visitors: columns with mean 0 and standard deviation 1, after them a 1, (n, d); None if there
-            are none.
+        name: Name of the file.
+        features: Columns with mean 0 and standard deviation 1, and after them a 1, (n, d); None if there are none.
         action: Number of the arm that was shown, 0..K-1, (n,).
         reward: What it gave, (n,).
         propensity: Probability with which it was shown, (n,).
@@ -49,7 +49,7 @@ class ClickLog:
         used: Names of the columns that became features.
         left_out: Names of other columns, with the reason.
         note: What was assumed while the file was read; None if nothing was.
-        columns: Names of those with the arms and the rewards.
+        columns: Names of the columns with the arms and the rewards.
         rule: Who should see what: see `best_rule`.
     """
 
@@ -90,6 +90,11 @@ class ClickLog:
         return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(wanted / times, 1.0), times)
 
     @property
+    def reward_range(self) -> tuple[float, float]:
+        """An interval that holds all rewards, and 0 and 1."""
+        return float(min(self.reward.min(), 0.0)), float(max(self.reward.max(), 1.0))
+
+    @cached_property
     def clicks(self) -> bool:
         """Whether rewards are 0 or 1."""
         return bool(np.isin(self.reward, (0.0, 1.0)).all())
@@ -156,20 +161,7 @@ def click_log(
     digest: str | None,
     decimal: str | None = None,
 ) -> ClickLog:
-    """Read a log.
-
-    Args:
-        data: Name of a file, or "news_like".
-        action: Column with the arm that was shown.
-        reward: Column with what it gave.
-        propensity: Column with the probability with which it was shown, "equal", or "shares".
-        features: Columns that describe the visitor; None takes all that can be.
-        digest: What `digest_of` the file must be.
-        decimal: The decimal mark, where a number such as 1,250 does not show it.
-
-    Raises:
-        ValueError: One line that says what is wrong with the file.
-    """
+    """Read a log; the arguments are those of `Logged`."""
     if data == BUILT_IN:
         return news_like()
     if not is_file(data):
@@ -194,7 +186,7 @@ def click_log(
     names = tuple(map(str, arms))
     return ClickLog(
         name=data,
-        features=standard_columns([one for found in columns.values() for one in found]) if columns else None,
+        features=standard_columns([part for parts in columns.values() for part in parts]) if columns else None,
         action=shown,
         reward=rewards,
         propensity=likely,
@@ -211,9 +203,10 @@ def _usual(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
     """The column that was named; if none was, the only one with a usual name."""
     if name != default or default in log.frame.columns:
         return name
-    columns = {str(one): str(one).lower().replace(" ", "_") for one in log.frame.columns}
-    found = next((some for names in usual if (some := [one for one in columns if columns[one] in names])), [])
-    return found[0] if len(found) == 1 else name
+    for names in usual:
+        if columns := [column for column in log.frame.columns if snake_case(column) in names]:
+            return str(columns[0]) if len(columns) == 1 else name
+    return name
 
 
 def news_like(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:

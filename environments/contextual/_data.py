@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
@@ -17,16 +16,10 @@ from bandits.tables.standard import standardised
 from bandits.tables.table import Table
 from bandits.text.installing import install_command
 
+from ._rows import context_of
 from .linear import longest
 
-__all__ = [
-    "BUILT_IN",
-    "Labelled",
-    "context_of",
-    "labelled",
-    "shares_seen",
-    "standardised",
-]
+__all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case"]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
 
@@ -39,6 +32,11 @@ OUTCOME = {"reward", "click", "clicked", "clicks", "is_click", "is_clicked", "co
 PROPENSITY = {"propensity", "propensity_score", "pscore", "action_prob", "action_probability"}
 
 
+def snake_case(column: str) -> str:
+    """The name of a column as the sets above spell it."""
+    return column.strip().lower().replace(" ", "_")
+
+
 @dataclass(frozen=True)
 class Labelled:
     """A data set.
@@ -46,32 +44,19 @@ class Labelled:
     Attributes:
         features: Columns with mean 0 and standard deviation 1 over the rows, after them a 1 if asked for: (n, d).
         labels: Class of each row, 0..K-1, shape (n,).
-        n_classes: K.
-        longest: Length of the longest row of features.
+        context: What agents may know of the features.
         note: What was assumed while the file was read; None if nothing was.
     """
 
     features: FloatArray
     labels: IntArray
-    n_classes: int
-    longest: float
+    context: Context
     note: str | None = None
 
 
 @lru_cache(maxsize=4)
 def labelled(data: str, label: str | None, digest: str | None, intercept: bool, decimal: str | None = None) -> Labelled:
-    """Load a data set: columns that do not vary are left out, the others standardised.
-
-    Args:
-        data: A name in `BUILT_IN`, or a path.
-        label: Name of the column with the classes, for a path.
-        digest: What `digest_of` the path must be.
-        intercept: Add a feature that is always 1.
-        decimal: The decimal mark, where a number such as 1,250 does not show it.
-
-    Raises:
-        ValueError: One line that says what is wrong with the name, the file, or its content.
-    """
+    """Load a data set: columns that do not vary are left out, the others standardised. See `Classification`."""
     note = None
     if is_file(data):
         if label is None:
@@ -88,18 +73,7 @@ def labelled(data: str, label: str | None, digest: str | None, intercept: bool, 
     features = standardised(features, data)
     if intercept:
         features = np.concatenate([features, np.ones((len(labels), 1))], axis=1)
-    return Labelled(features, labels, int(labels.max()) + 1, longest(features), note)
-
-
-def context_of(features: FloatArray) -> Context:
-    """What agents may know of the rows that they will see, (n, d)."""
-    longest = float(np.sqrt((features**2).sum(axis=1).max()))
-    return Context(
-        n_features=features.shape[1],
-        per_arm=False,
-        feature_norm=float(np.ceil(longest * 1e6) / 1e6),
-        feature_range=(float(features.min()), float(features.max())),
-    )
+    return Labelled(features, labels, replace(context_of(features), feature_norm=longest(features)), note)
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
@@ -110,11 +84,11 @@ def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:
             f"data '{name}' comes with scikit-learn, which is not installed: {install_command('data')}, or take "
             "covertype_like"
         )
-    place = Path(package.submodule_search_locations[0], "datasets", "data")
+    folder = Path(package.submodule_search_locations[0], "datasets", "data")
     if name == "digits":
-        table = np.loadtxt(place / "digits.csv.gz", delimiter=",")
+        table = np.loadtxt(folder / "digits.csv.gz", delimiter=",")
     else:
-        table = np.loadtxt(place / "breast_cancer.csv", delimiter=",", skiprows=1)  # a line of names
+        table = np.loadtxt(folder / "breast_cancer.csv", delimiter=",", skiprows=1)  # a line of names
     return np.ascontiguousarray(table[:, :-1]), table[:, -1].astype(np.int64)
 
 
@@ -141,53 +115,39 @@ def _columns(table: Table, label: str) -> tuple[FloatArray, IntArray]:
     names = table.others(table.find(label))
     if not len(table) or not names:
         raise ValueError(f"{table.name} has {len(table)} rows and {len(names) + 1} columns: give a row, and a feature")
-    found = _classes(table, label)
+    classes, labels = table.choices(label, "class")
+    if len(classes) < 2:
+        raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}: there is nothing to learn")
     numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
-    _refuse_log(table.name, label, names, any(_are_propensities(column, found) for column in numeric.T))
-    return np.stack([table.numbers(name) for name in names], axis=1), found
-
-
-def shares_seen(shown: IntArray, propensity: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """Sum of 1 / propensity over the rows of each arm, as a share of all rows, and its standard error: both (K,).
-
-    It estimates the share of the visitors who could have been shown the arm, and so is about 1 if every arm was always
-    there and the propensities are right.
-    """
-    weight, n = 1 / propensity, len(shown)
-    share, rows = np.bincount(shown, weight) / n, np.bincount(shown)
-    expected = rows / share  # an arm with far fewer rows than that is no chance
-    return share, np.maximum(np.sqrt(np.bincount(shown, weight**2)) / n, 1 / np.sqrt(expected))
+    _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
+    return table.matrix(names), labels
 
 
 def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
+    """Whether the sum of 1 / column over the rows of each arm is about the number of all rows, as for propensities.
+
+    As a share of all rows, that sum estimates the share of the visitors who could have been shown the arm.
+    """
     if not ((column > 0) & (column <= 1)).all():
         return False
-    share, error = shares_seen(shown, column)
+    weight, n = 1 / column, len(shown)
+    share, rows = np.bincount(shown, weight) / n, np.bincount(shown)
+    expected = rows / share  # an arm with far fewer rows than that is no chance
+    error = np.maximum(np.sqrt(np.bincount(shown, weight**2)) / n, 1 / np.sqrt(expected))
     return bool((abs(share - 1) <= 3 * error).all())
 
 
-def _refuse_log(path: str, label: str, names: list[Any], has_propensities: bool) -> None:
+def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool) -> None:
     """Refuse a log of shown arms, known by its columns: it says how one arm did in each row, not which one is right.
 
     Features of other data look like propensities, too, now and then: that counts only beside an outcome.
     """
-
-    def among(words: set[str]) -> list[Any]:
-        return [name for name in names if str(name).strip().lower().replace(" ", "_") in words]
-
-    kind = label.strip().lower().replace(" ", "_")
+    kind = snake_case(label)
     beside = SHOWN if kind in OUTCOME else OUTCOME if kind in SHOWN or has_propensities else set[str]()
-    signs = among(PROPENSITY) or among(beside)
+    signs = [name for words in (PROPENSITY, beside) for name in names if snake_case(name) in words]
     if signs:
         raise ValueError(
             f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), which tells how one arm did "
             f"in each row: classification needs the right class of every row. 'bandits clicks' replays such a log. If "
             f"'{label}' is the right class, leave '{signs[0]}' out"
         )
-
-
-def _classes(table: Table, label: str) -> IntArray:
-    names, found = table.choices(label, "class")
-    if len(names) < 2:
-        raise ValueError(f"{table.name}: column '{label}' holds one class, {names[0]!r}: there is nothing to learn")
-    return found

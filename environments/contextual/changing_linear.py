@@ -35,7 +35,6 @@ class ChangingLinear(Linear):
     """Linear arms whose parameter changes at given rounds, or a little in every round.
 
     Args:
-        streams: Random streams of the batch.
         n_arms: Number of arms K.
         n_features: Number of features d.
         features: How each arm's features are drawn in every round: "sphere", "cube" or "gaussian", as in `linear`.
@@ -73,10 +72,10 @@ class ChangingLinear(Linear):
             raise ValueError(f"starts must be increasing rounds, the first one 1, got {list(starts)}")
         if not 0.0 <= drift < math.inf:
             raise ValueError(f"drift must be at least 0 and finite, got {drift:g}")
-        given = None if parameters is None else table(parameters, "parameters")
-        if given is not None and len(given) != len(starts):
-            raise ValueError(f"parameters must be {len(starts)} lists, one for each of starts, got {len(given)}")
-        if given is not None and (shared or drift):
+        thetas = None if parameters is None else table(parameters, "parameters")
+        if thetas is not None and len(thetas) != len(starts):
+            raise ValueError(f"parameters must be {len(starts)} lists, one for each of starts, got {len(thetas)}")
+        if thetas is not None and (shared or drift):
             raise ValueError("with shared or drift, parameters are drawn: leave out parameters")
         super().__init__(
             streams,
@@ -90,16 +89,16 @@ class ChangingLinear(Linear):
             link=link,
         )
         self._stream, self._norm, self._drift = streams.instance, parameter_norm, drift
-        self._later = dict.fromkeys(starts[1:]) if given is None else dict(zip(starts[1:], given[1:], strict=True))
+        self._later = dict.fromkeys(starts[1:]) if thetas is None else dict(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context
-        if given is not None and context is not None and context.parameter_norm is not None:
-            self.problem = replace(self.problem, context=replace(context, parameter_norm=longest(given)))
+        if thetas is not None and context is not None and context.parameter_norm is not None:
+            self.problem = replace(self.problem, context=replace(context, parameter_norm=longest(thetas)))
 
     def observe(self, t: int) -> FloatArray:
         """Change the parameter if that is due, and show the features of round t."""
-        given = self._later.get(t)
-        if given is not None:
-            self.theta = np.repeat(given[:, None, None], self.theta.shape[2], axis=2)
+        theta = self._later.get(t)
+        if theta is not None:
+            self.theta = np.repeat(theta[:, None, None], self.theta.shape[2], axis=2)
         elif t in self._later or self._drift:
             drawn = self._stream.normals(t, self.theta[..., 0].size).reshape(self.theta.shape)
             if t not in self._later:

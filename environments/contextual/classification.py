@@ -15,33 +15,22 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.tables.files import with_digest
 
 from ._data import labelled
-from .logged import show_visitors
+from ._rows import DrawnRows
 
 __all__ = ["Classification"]
 
 
-@kernel
-def judge(action: IntArray, label: IntArray, reward: FloatArray, regret: FloatArray) -> None:
-    """Reward 1 and regret 0 for the right class, the other way round for a wrong one."""
-    for b in range(action.size):
-        right = action[b] == label[b]
-        reward[b] = 1.0 if right else 0.0
-        regret[b] = 0.0 if right else 1.0
-
-
 @register_environment("classification", source="Dudik, Langford and Li (2011), Sect. 5")
-class Classification:
+class Classification(DrawnRows):
     """A labelled data set whose classes are the arms.
 
     Args:
-        streams: Random streams of the batch; rows are drawn from ``context``.
         data: "digits" or "breast_cancer" (of scikit-learn), "covertype_like" (synthetic, drawn once and for all, with
             the shape of UCI's Covertype), or the name of a CSV or Parquet file with a header and numbers.
         label: Column of the file with the right class of every row, as numbers or words. Arms are numbered in the order
@@ -67,40 +56,22 @@ class Classification:
         intercept: bool = True,
         decimal: str | None = None,
     ) -> None:
-        found = labelled(data, label, digest, intercept, decimal)
-        self.note = found.note
-        self._features, self._labels, self._stream = found.features, found.labels, streams.context
-        self._usual = np.full(streams.size, np.bincount(found.labels).argmax())
-        d = self._features.shape[1]
-        self._context, self._label = np.empty((d, streams.size)), np.empty(streams.size, dtype=np.int64)
-        self._feedback = Feedback(np.empty(streams.size), np.empty(streams.size))
-        context = Context(
-            n_features=d,
-            per_arm=False,
-            feature_norm=found.longest,
-            feature_range=(float(self._features.min()), float(self._features.max())),
-        )
-        self.problem = Problem(n_arms=found.n_classes, reward_range=(0.0, 1.0), context=context)
-
-    def observe(self, t: int) -> FloatArray:
-        """Features of the round's row: (d, B)."""
-        row = self._stream.integers(t, len(self._labels))
-        self._label = self._labels[row]
-        show_visitors(self._features, row, self._context)
-        return self._context
+        dataset = labelled(data, label, digest, intercept, decimal)
+        super().__init__(streams, len(dataset.labels), dataset.features)
+        self.note, self._labels = dataset.note, dataset.labels
+        frequency = np.bincount(dataset.labels)
+        self._usual = np.full(streams.size, frequency.argmax())
+        self.problem = Problem(n_arms=len(frequency), reward_range=(0.0, 1.0), context=dataset.context)
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Judge the answers; call `observe` first."""
-        judge(action, self._label, self._feedback.reward, self._feedback.regret)
-        return self._feedback
+        """Reward 1 and regret 0 for the right class, the other way round for a wrong one."""
+        right = (action == self._labels[self.row]).astype(np.float64)
+        return Feedback(right, 1.0 - right)
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the right class of the row that was observed last, shape (B,)."""
-        return self._label
+        return self._labels[self.row]
 
     def best_single_arm(self, t: int) -> IntArray:
         """The most frequent class, shape (B,)."""
         return self._usual
-
-    def bound(self) -> None:
-        """None is known."""

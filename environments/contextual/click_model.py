@@ -23,37 +23,31 @@ from bandits.tables.files import with_digest
 
 from ._click_rates import features_of, fit_rates
 from ._clicks import click_log
+from ._rows import DrawnRows
 
 __all__ = ["ClickModel"]
 
 
 @kernel
-def draw_visitors(
-    features: FloatArray, theta: FloatArray, row: IntArray, context: FloatArray, rates: FloatArray
-) -> None:
-    """Features (n, d) of each lane's row into context (d, B), and its click rate for every arm into rates (K, B)."""
-    for b in range(row.size):
-        for i in range(features.shape[1]):
-            context[i, b] = features[row[b], i]
+def write_rates(theta: FloatArray, context: FloatArray, rates: FloatArray) -> None:
+    """Click rate of every arm (K, B), from its coefficients (K, d) and the features of the visitors (d, B)."""
     for k in range(rates.shape[0]):
-        for b in range(row.size):
+        for b in range(rates.shape[1]):
             z = 0.0
-            for i in range(features.shape[1]):
+            for i in range(context.shape[0]):
                 z += theta[k, i] * context[i, b]
             rates[k, b] = 1.0 / (1.0 + exp(-z))
 
 
 @register_environment("click_model", source="Dudik, Langford and Li (2011), direct method")
-class ClickModel:
+class ClickModel(DrawnRows):
     """A simulator fitted to a log of clicks.
 
     Args:
-        streams: Random streams of the batch; rows are drawn from ``context``, clicks from ``reward``.
         data: As for `logged`, like all other arguments. Rewards must be 0 or 1.
         action: Column with the arm that was shown.
         reward: Column with 1 for a click and 0 for none.
-        propensity: Column with the probability that this visitor was shown this arm, or "equal" if all arms were
-            equally likely.
+        propensity: Column with the probability that this visitor was shown this arm, or "equal" or "shares".
         features: Columns that describe the visitor. Default: all suitable columns.
         digest: Hash of the file's content, filled in when the environment is declared.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
@@ -80,27 +74,22 @@ class ClickModel:
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         if not log.clicks:
             raise ValueError(f"{data}: column '{reward}' has other values than 0 and 1, and the simulator draws clicks")
-        self._features, self._theta, self._streams = features_of(log), fit_rates(log), streams
-        self._context = np.empty((self._features.shape[1], streams.size))
+        super().__init__(streams, len(log.action), features_of(log))
+        self._theta, self._noise = fit_rates(log), streams.reward
         self._rates, self._lane = np.empty((len(log.arms), streams.size)), np.arange(streams.size)
         self.problem = Problem(n_arms=len(log.arms), reward_range=(0.0, 1.0), context=log.context)
 
     def observe(self, t: int) -> FloatArray | None:
-        """Features of the round's visitors: (d, B), or None."""
-        row = self._streams.context.integers(t, len(self._features))
-        draw_visitors(self._features, self._theta, row, self._context, self._rates)
+        super().observe(t)
+        write_rates(self._theta, self._context, self._rates)
         return None if self.problem.context is None else self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Draw clicks; call `observe` first."""
         rate = self._rates[action, self._lane]
-        reward = (self._streams.reward.uniform(t) < rate).astype(np.float64)
+        reward = (self._noise.uniform(t) < rate).astype(np.float64)
         return Feedback(reward, self._rates.max(axis=0) - rate)
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the arm with the largest fitted rate for the visitor that was observed last, shape (B,)."""
         best: IntArray = self._rates.argmax(axis=0)
         return best
-
-    def bound(self) -> None:
-        """None is known."""

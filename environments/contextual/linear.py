@@ -24,13 +24,13 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
-from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import exp, inner_products, inverse_root, kernel
+from bandits.numerics.arrays import empty, zeros
+from bandits.numerics.kernels import argmax, exp, inner_products, inverse_root, kernel
 from bandits.numerics.streams import Stream, Streams
-from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Context, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ..stochastic._arms import bernoulli_round, gaussian_round
+from ..stochastic._arms import Arms
 from ..stochastic.gaussian import noise_levels
 
 __all__ = ["Linear"]
@@ -66,14 +66,7 @@ def to_cube(x: FloatArray, half: float) -> None:
 @kernel
 def write_gaps(means: FloatArray, gaps: FloatArray, best_mean: FloatArray, best: IntArray) -> None:
     """Best arm of each lane, the lowest of equals, its mean, and how far below it the others lie (K, B)."""
-    for b in range(best.size):
-        best_mean[b] = means[0, b]
-        best[b] = 0
-    for a in range(1, means.shape[0]):
-        for b in range(best.size):
-            better = means[a, b] > best_mean[b]
-            best_mean[b] = means[a, b] if better else best_mean[b]
-            best[b] = a if better else best[b]
+    argmax(means, best, best_mean)
     for a in range(means.shape[0]):
         for b in range(best.size):
             gaps[a, b] = best_mean[b] - means[a, b]
@@ -88,11 +81,10 @@ def squash(means: FloatArray) -> None:
 
 
 @register_environment("linear", source="Abbasi-Yadkori, Pal and Szepesvari (2011); Li et al. (2010)")
-class Linear:
+class Linear(Arms):
     """Arms with means linear in observed features and Gaussian noise of known level, or with logistic rewards.
 
     Args:
-        streams: Random streams of the batch.
         features: K lists of d numbers, the same in every round. Or the distribution of each arm's features: "sphere"
             (uniform on the unit sphere), "cube" (each uniform within 1 / sqrt(d) of 0) or "gaussian" (standard normal).
         n_arms: Number of arms K, if features are drawn.
@@ -132,43 +124,41 @@ class Linear:
         link: Literal["identity", "logistic"] = "identity",
     ) -> None:
         self._law = features if isinstance(features, str) else None
-        given = None if isinstance(features, str) else table(features, "features")
-        if shared and (given is not None or fixed):
+        rows = None if isinstance(features, str) else table(features, "features")
+        if shared and (rows is not None or fixed):
             raise ValueError("shared features are drawn in every round: leave out features=[...] and fixed")
-        n_arms, d = _sizes(given, n_arms, n_features)
+        n_arms, d = _sizes(rows, n_arms, n_features)
         self._shape = (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
-        self._context_stream, self._noise = streams.context, streams.reward
-        self._sd = noise_levels(sd, n_arms) if link == "identity" else None
-        self._scratch = empty(streams.size)
-        self._best = empty(streams.size, np.int64)
-        self.means, self._gaps = empty((n_arms, streams.size)), empty((n_arms, streams.size))
-        self._feedback = Feedback(empty(streams.size), empty(streams.size))
+        levels = noise_levels(sd, n_arms) if link == "identity" else None
+        super().__init__(streams, zeros((n_arms, streams.size)), levels)
+        self.gaps, self._best = empty(self.means.shape), empty(streams.size, np.int64)  # written in every round
+        self._context_stream, self._scratch = streams.context, empty(streams.size)
         self._x = empty(self._shape)
-        if given is not None:
-            self._x[:] = given.T[:, :, None]
+        if rows is not None:
+            self._x[:] = rows.T[:, :, None]
         elif fixed:
             self._draw(streams.instance, 1)
-        self._fixed = fixed or given is not None
+        self._fixed = fixed or rows is not None
         if self._fixed:
             self._set_means()
         self.problem = Problem(
             n_arms=n_arms,
-            noise_sd=None if self._sd is None else self._sd.copy(),
-            reward_range=(0.0, 1.0) if self._sd is None else None,
-            context=self._facts(given, shared, None if self._sd is None else norm),
+            noise_sd=None if self.sd is None else self.sd.copy(),
+            reward_range=(0.0, 1.0) if self.sd is None else None,
+            context=self._facts(rows, shared, None if self.sd is None else norm),
         )
 
-    def _facts(self, given: FloatArray | None, shared: bool, parameter_norm: float | None) -> Context:
+    def _facts(self, rows: FloatArray | None, shared: bool, parameter_norm: float | None) -> Context:
         norms = {"sphere": 1.0, "cube": 1.0, "gaussian": None}
         half = 1.0 / math.sqrt(self._shape[0])
         ranges = {"sphere": (-1.0, 1.0), "cube": (-half, half), "gaussian": None}
-        fixed = None if not self._fixed else self._x.copy() if given is None else given.T[:, :, None].copy()
+        fixed = None if not self._fixed else self._x.copy() if rows is None else rows.T[:, :, None].copy()
         return Context(
             n_features=self._shape[0],
             per_arm=not shared,
             features=fixed,
-            feature_norm=longest(given) if self._law is None and given is not None else norms[self._law or ""],
+            feature_norm=longest(rows) if self._law is None and rows is not None else norms[self._law or ""],
             feature_range=None if self._law is None else ranges[self._law],
             parameter_norm=parameter_norm,
         )
@@ -186,9 +176,9 @@ class Linear:
 
     def _set_means(self) -> None:
         inner_products(self._x, self.theta, self.means)
-        if self._sd is None:
+        if self.sd is None:
             squash(self.means)
-        write_gaps(self.means, self._gaps, self._scratch, self._best)
+        write_gaps(self.means, self.gaps, self._scratch, self._best)
 
     def observe(self, t: int) -> FloatArray:
         """Features of round t: (d, K, B), or (d, B) if they are shared."""
@@ -197,37 +187,19 @@ class Linear:
             self._set_means()
         return self._x if self.problem.context is None or self.problem.context.per_arm else self._x[:, 0]
 
-    def step(self, t: int, action: IntArray) -> Feedback:
-        """Play one round; call `observe` first."""
-        out, noise = self._feedback, self._noise
-        if self._sd is None:
-            bernoulli_round(self.means, self._gaps, action, noise.uniform(t), out.reward, out.regret)
-        else:
-            gaussian_round(self.means, self._gaps, self._sd, action, noise.normal(t), out.reward, out.regret)
-        return out
-
-    def best_action(self, t: int) -> IntArray:
-        """For the oracle: arm with the largest mean in the round that was observed last, shape (B,)."""
-        return self._best
-
-    def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """How far an arm of each replication lies below the best in the round that was observed last: (B,)."""
-        gap: FloatArray = self._gaps[action, np.arange(action.size)]
-        return gap
-
     def bound(self) -> None:
         """None is known that holds for every instance."""
 
 
-def table(rows: Sequence[Sequence[float]], name: str) -> FloatArray:
+def table(rows: Sequence[Sequence[float]], name: str, row_for: str = "arm", entry_for: str = "feature") -> FloatArray:
     """Rows of equally many finite numbers, at least one of each, as an array."""
     if len(rows) == 0:
-        raise ValueError(f"{name} is empty: give one list of numbers for each arm")
+        raise ValueError(f"{name} is empty: give one list of numbers for each {row_for}")
     for k, row in enumerate(rows):
         if not isinstance(row, Sequence):
             raise ValueError(f"{name}[{k}] is {row!r}, expected a list of numbers")
         if len(row) == 0:
-            raise ValueError(f"{name}[{k}] is empty: there must be at least one feature")
+            raise ValueError(f"{name}[{k}] is empty: there must be at least one {entry_for}")
         if len(row) != len(rows[0]):
             raise ValueError(f"{name}[{k}] has {len(row)} numbers, expected {len(rows[0])} like {name}[0]")
         for i, value in enumerate(row):
@@ -241,13 +213,13 @@ def longest(vectors: FloatArray) -> float:
     return max(math.sqrt(math.fsum(x * x for x in row)) for row in vectors.tolist())
 
 
-def _sizes(given: FloatArray | None, n_arms: int | None, n_features: int | None) -> tuple[int, int]:
+def _sizes(rows: FloatArray | None, n_arms: int | None, n_features: int | None) -> tuple[int, int]:
     """Numbers of arms and of features."""
-    if given is not None:
-        for name, said, is_ in (("n_arms", n_arms, given.shape[0]), ("n_features", n_features, given.shape[1])):
-            if said is not None and said != is_:
-                raise ValueError(f"{name} is {said} but features is a list of {is_}: leave {name} out")
-        return given.shape[0], given.shape[1]
+    if rows is not None:
+        for name, stated, implied in (("n_arms", n_arms, rows.shape[0]), ("n_features", n_features, rows.shape[1])):
+            if stated is not None and stated != implied:
+                raise ValueError(f"{name} is {stated} but features is a list of {implied}: leave {name} out")
+        return rows.shape[0], rows.shape[1]
     if n_arms is None or n_arms < 1:
         raise ValueError(f"n_arms must be at least 1, got {n_arms}")
     if n_features is None or n_features < 1:
@@ -257,7 +229,7 @@ def _sizes(given: FloatArray | None, n_arms: int | None, n_features: int | None)
 
 def _parameter(
     streams: Streams,
-    given: Sequence[float] | Sequence[Sequence[float]] | None,
+    parameter: Sequence[float] | Sequence[Sequence[float]] | None,
     n_arms: int,
     d: int,
     disjoint: bool,
@@ -266,15 +238,15 @@ def _parameter(
     """Theta of every lane, shape (d, 1, B), or (d, K, B) with one per arm; and the length of the longest."""
     if not 0 <= norm < math.inf:
         raise ValueError(f"parameter_norm must be at least 0 and finite, got {norm:g}")
-    if given is None:
+    if parameter is None:
         n = n_arms if disjoint else 1
         theta = streams.instance.normals(0, d * n).reshape(d, n, streams.size)
         to_sphere(theta, norm, empty(streams.size))
         return theta, norm
-    per_arm = len(given) > 0 and isinstance(given[0], Sequence)
+    per_arm = len(parameter) > 0 and isinstance(parameter[0], Sequence)
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")
-    rows = table(given if per_arm else [given], "parameter")  # type: ignore[arg-type, list-item]  # rows by the test above
+    rows = table(parameter if per_arm else [parameter], "parameter")  # type: ignore[arg-type, list-item]  # rows by the test above
     if rows.shape != (n_arms if per_arm else 1, d):
         wanted = f"{n_arms} lists of {d} numbers" if per_arm else f"{d} numbers, one for each feature"
         got = f"{rows.shape[0]} lists of {rows.shape[1]}" if per_arm else f"{rows.shape[1]}"

@@ -30,10 +30,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
-from numpy import float64, int64, uint64
 
-from bandits.numerics.kernels import kernel
-from bandits.numerics.philox import UNIFORM_SERIES, UNIFORM_TABLE, Key, block, nth_of_all, unit
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -41,64 +38,10 @@ from bandits.tables.files import with_digest
 
 from ._click_rates import features_of, held_out_rates
 from ._clicks import click_log
+from ._replay import Replay
+from ._rows import show_rows
 
 __all__ = ["Logged"]
-
-HALVES = 64  # one for each bit of a random word
-
-
-@kernel
-def next_rows(
-    key: Key, rows: IntArray, chance: FloatArray, shown: IntArray, action: IntArray, skip: bool, read: IntArray,
-    row: IntArray,
-) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Take another row where the present one does not show the action; with ``skip`` until one does.
-
-    The n-th row of a replication is the same whatever the agent does. Returns how many did not show it.
-
-    Args:
-        key: Random numbers.
-        rows: Rows of the log, (n,).
-        chance: How likely each is taken, (n,).
-        shown: Arm in each row of the log.
-        action: What the agents want, (B,).
-        skip: Whether to go on until a row shows it.
-        read: How many of ``rows`` each replication has read, (B,).
-        row: The present row of each, (B,).
-    """
-    count = 0
-    for b in range(action.size):
-        while shown[row[b]] != action[b]:
-            taken = False
-            while not taken:
-                i = nth_of_all(key, b, read[b] % rows.size, rows.size)
-                word, _ = block(key, b, read[b], 0, UNIFORM_SERIES, 0)
-                taken = unit(word) < chance[i]
-                row[b] = rows[i]
-                read[b] += 1
-            count += 1
-            if not skip:
-                break
-    return count
-
-
-@kernel
-def show_visitors(features: FloatArray, row: IntArray, context: FloatArray) -> None:
-    """Features (n, d) of each lane's row into context (d, B)."""
-    for b in range(row.size):
-        for i in range(features.shape[1]):
-            context[i, b] = features[row[b], i]
-
-
-@kernel
-def score_halves(key: Key, row: IntArray, reward: FloatArray, total: FloatArray, count: FloatArray) -> None:
-    """Add a round to the halves of the log that contain its row: total and count are (64, B)."""
-    for b in range(row.size):
-        word, _ = block(key, row[b], 0, 0, UNIFORM_TABLE, 0)
-        for m in range(total.shape[0]):
-            inside = float64(int64((word >> uint64(m)) & uint64(1)))
-            total[m, b] += inside * reward[b]
-            count[m, b] += inside
 
 
 @register_environment("logged", source="Li et al. (2011), Alg. 2; Dudik et al. (2012)")
@@ -106,7 +49,6 @@ class Logged:
     """A log of clicks, replayed by rejection.
 
     Args:
-        streams: Random streams of the batch; rows are drawn from ``context``.
         data: A table with a row for each visitor, a log of Vowpal Wabbit, Yahoo or ``obp``, or "news_like", which is
             synthetic.
         action: Column with the arm that was shown.
@@ -143,18 +85,14 @@ class Logged:
         chosen = None if features is None else tuple(features)
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         self.note = " ".join(filter(None, (self.note, log.note)))
-        self._log, self._key, size = log, streams.context.key, streams.size
-        self._half_key = streams.instance.key._replace(first=np.uint64(0))  # the same halves in every batch
+        self._log, self._replay, size = log, Replay(log, streams), streams.size
         self._rates: FloatArray | None = None  # fitted when somebody plays: that takes a while
-        self._read, self._row = np.zeros(size, dtype=np.int64), np.zeros(size, dtype=np.int64)
-        self._none, self._refused, self._wants_alike = np.full(size, -1), 0, False
+        self._refused, self._wants_alike = 0, False
         self._context = None if log.features is None else np.empty((log.features.shape[1], size))
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
-        self._half_total, self._half_count = np.zeros((2, HALVES, size))
         self.most_rounds = int(log.rounds)
-        reward_range = float(min(log.reward.min(), 0.0)), float(max(log.reward.max(), 1.0))
-        self.problem = Problem(n_arms=len(log.arms), reward_range=reward_range, context=log.context)
+        self.problem = Problem(n_arms=len(log.arms), reward_range=log.reward_range, context=log.context)
 
     def watch(self, agent: Any) -> None:
         """Learn whether it matters to the agent which visitor comes."""
@@ -163,14 +101,14 @@ class Logged:
     def observe(self, t: int) -> FloatArray | None:
         """Features of the next visitors: (d, B), or None."""
         self._refused = 0
-        self._draw(self._none)
+        self._replay.advance()
         return self._shown()
 
     def refuse(self, t: int, action: IntArray) -> FloatArray | None:
         """Other visitors where the log shows another arm than the agent; None where it shows the same everywhere."""
         if self._context is None or self._wants_alike:  # `step` finds a row that shows what the agent wants
             return None
-        if not self._draw(action):
+        if not self._replay.advance(action):
             return None
         self._refused += 1
         if self._refused > 1000 * self.problem.n_arms:
@@ -180,32 +118,27 @@ class Logged:
             )
         return self._shown()
 
-    def _draw(self, action: IntArray, skip: bool = False) -> int:
-        log = self._log
-        found: int = next_rows(self._key, *log.copies, log.action, action, skip, self._read, self._row)
-        return found
-
     def _shown(self) -> FloatArray | None:
         if self._context is not None and self._log.features is not None:
-            show_visitors(self._log.features, self._row, self._context)
+            show_rows(self._log.features, self._replay.row, self._context)
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """What the visitors did; the regret is NaN."""
-        self._draw(action, skip=True)
-        reward = np.take(self._log.reward, self._row, out=self._feedback.reward)
+        self._replay.advance(action, skip=True)
+        reward = np.take(self._log.reward, self._replay.row, out=self._feedback.reward)
         self._total += reward
-        self._used += 1 / self._log.propensity[self._row]
+        self._used += 1 / self._log.propensity[self._replay.row]
         if self._log.clicks:
             self._rates = held_out_rates(self._log) if self._rates is None else self._rates
-            self._fitted += self._rates[self._row]
-        score_halves(self._half_key, self._row, reward, self._half_total, self._half_count)
+            self._fitted += self._rates[self._replay.row]
+        self._replay.score(reward)
         return self._feedback
 
     def log(self, t: int) -> dict[str, Any]:
         """See the top of this file; ``fitted`` is the clicks that rates fitted to other rows predict for these."""
-        some = self._half_count > 0
-        halves = np.where(some, t * self._half_total / np.maximum(self._half_count, 1), self._total)
+        total, rounds = self._replay.half_total, self._replay.half_rounds
+        halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
         columns = {"log_share": self._used / len(self._log.action), "halves": halves.astype(np.float32)}
         return columns | {"fitted": self._fitted} if self._log.clicks else columns
 

@@ -47,7 +47,6 @@ class MisspecifiedLinear(Arms):
     """Arms with fixed features, means within epsilon of a sparse linear model, and Gaussian noise.
 
     Args:
-        streams: Random streams of the batch.
         features: K lists of d numbers, with norm at most 1. None draws them uniformly from the unit sphere, the same
             for all replications of a seed.
         n_arms: Number of arms K, if features are drawn.
@@ -107,13 +106,13 @@ class MisspecifiedLinear(Arms):
 
 
 def _features(
-    seed: int, given: Sequence[Sequence[float]] | None, n_arms: int | None, n_features: int | None
+    seed: int, features: Sequence[Sequence[float]] | None, n_arms: int | None, n_features: int | None
 ) -> FloatArray:
     """Features of shape (d, K, 1), checked or drawn."""
-    if given is not None:
+    if features is not None:
         if n_arms is not None or n_features is not None:
             raise ValueError("features says how many arms and features there are: leave n_arms and n_features out")
-        rows = table(given, "features")
+        rows = table(features, "features")
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
         return np.ascontiguousarray(rows.T[:, :, None])
@@ -127,12 +126,12 @@ def _features(
 
 
 def _sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:
-    """A unit vector with ``sparsity`` entries at random places in each lane, shape (d, 1, B)."""
+    """A unit vector with ``sparsity`` entries at random positions in each lane, shape (d, 1, B)."""
     values = streams.instance.normals(0, sparsity)[:, None, :]
     to_sphere(values, 1.0, np.empty(streams.size))
     theta = np.zeros((d, 1, streams.size))
-    places = streams.instance.permutation(0, d)[:sparsity]
-    np.put_along_axis(theta[:, 0], places, values[:, 0], axis=0)
+    support = streams.instance.permutation(0, d)[:sparsity]
+    np.put_along_axis(theta[:, 0], support, values[:, 0], axis=0)
     return theta
 
 

@@ -24,18 +24,17 @@ from bandits.tables.files import is_file, read_table, with_digest
 from bandits.tables.standard import standardised
 from bandits.text.numbers import count_text
 
-from ._data import context_of
-from .logged import show_visitors
+from ._rows import DrawnRows, context_of
 
 __all__ = ["Scored"]
 
 BUILT_IN = "language_models"
-ANSWERED = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # its arms
+MODELS = ("calculator", "sentiment", "flan_t5_small", "flan_t5_base")  # its arms
 
 
 @dataclass(frozen=True, eq=False)
 class ScoreTable:
-    """A table.
+    """The columns of a table that `Scored` plays.
 
     Attributes:
         features: Of the rows, the last one always 1, (n, d); None if there are none.
@@ -54,22 +53,14 @@ class ScoreTable:
 
 @lru_cache(maxsize=4)
 def score_table(
-    data: str, scores: tuple[str, ...], features: tuple[str, ...], digest: str | None, decimal: str | None = None,
-    costs: tuple[str, ...] = (),
-) -> ScoreTable:  # fmt: skip  # arguments in rows that belong together
-    """Read a table.
-
-    Args:
-        data: Name of a file, or "language_models".
-        scores: Columns with the scores, one for each arm.
-        features: Columns that describe a row; none if nothing is known of it.
-        digest: What `digest_of` the file must be.
-        decimal: The decimal mark, where a number such as 1,250 does not show it.
-        costs: Columns with the costs, if it has them, in the order of ``scores``.
-
-    Raises:
-        ValueError: One line that says what is wrong with the file.
-    """
+    data: str,
+    scores: tuple[str, ...],
+    features: tuple[str, ...],
+    costs: tuple[str, ...],
+    digest: str | None,
+    decimal: str | None,
+) -> ScoreTable:
+    """Read a table; the arguments are those of `Scored`, and ``costs`` is empty unless it names columns."""
     if data != BUILT_IN and not is_file(data):
         raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
     built_in = data == BUILT_IN
@@ -77,28 +68,24 @@ def score_table(
     if not len(table):
         raise ValueError(f"{data} has no rows")
     scores, features = (tuple(map(table.find, names)) for names in (scores, features))
-    scores = scores or (ANSWERED if built_in else ())
-    features = features or (tuple(name for name in table.frame.columns if name not in ANSWERED) if built_in else ())
+    scores = scores or (MODELS if built_in else ())
+    features = features or (tuple(name for name in table.frame.columns if name not in MODELS) if built_in else ())
     if len(set(scores)) < 2 or len(set(scores)) < len(scores):
         raise ValueError(f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}")
     if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
         raise ValueError(f"'{both[0]}' is among the features, but is known only afterwards")
-
-    def read(names: tuple[str, ...], what: str) -> FloatArray:
-        return np.stack([table.numbers(name, what) for name in names], axis=1)
-
     known = None
     if features:
-        known = np.concatenate([standardised(read(features, "features"), data), np.ones((len(table), 1))], axis=1)
-    return ScoreTable(known, read(scores, "scores"), read(costs, "costs") if costs else None, scores, table.note)
+        known = np.concatenate([standardised(table.matrix(features), data), np.ones((len(table), 1))], axis=1)
+    paid = table.matrix(costs, "costs") if costs else None
+    return ScoreTable(known, table.matrix(scores, "scores"), paid, scores, table.note)
 
 
 @register_environment("scored", source="this project")
-class Scored:
+class Scored(DrawnRows):
     """A table with the score of every arm in every row.
 
     Args:
-        streams: Random streams of the batch; rows are drawn from ``context``.
         data: A CSV or Parquet file with a header, or "language_models": 2,400 requests, and who answered them right.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
         features: Columns with numbers that describe a row, and are known before an arm is chosen.
@@ -126,8 +113,8 @@ class Scored:
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        named = tuple(one for one in costs or () if isinstance(one, str))
-        table = score_table(data, tuple(scores), tuple(features), digest, decimal, named)
+        named = tuple(entry for entry in costs or () if isinstance(entry, str))
+        table = score_table(data, tuple(scores), tuple(features), named, digest, decimal)
         n_arms = table.scores.shape[1]
         cost = table.costs if table.costs is not None else np.asarray(costs or [0.0] * n_arms, dtype=np.float64)
         if cost.shape[-1] != n_arms or not np.isfinite(cost).all():
@@ -137,39 +124,27 @@ class Scored:
         if not np.isfinite(cost_weight):
             raise ValueError(f"cost_weight must be a finite number, got {cost_weight}")
         cost = cost * cost_weight
-        self._features, self._values, self._stream = table.features, table.scores - cost, streams.context
+        super().__init__(streams, len(table.scores), table.features)
+        self._values = table.scores - cost
         self._best, alone = self._values.max(axis=1), self._values.mean(axis=0)
         single = int(alone.argmax())
         best = f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round."
         self.note = " ".join(filter(None, (table.note, best)))
         self._single = np.full(streams.size, single)
-        self._row = np.zeros(streams.size, dtype=np.int64)
-        self._context = None if table.features is None else np.empty((table.features.shape[1], streams.size))
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
         context = None if table.features is None else context_of(table.features)
         self.problem = Problem(n_arms=n_arms, reward_range=reward_range, context=context)
 
-    def observe(self, t: int) -> FloatArray | None:
-        """Features of the round's row: (d, B), or None."""
-        self._row = self._stream.integers(t, len(self._values))
-        if self._features is not None and self._context is not None:
-            show_visitors(self._features, self._row, self._context)
-        return self._context
-
     def step(self, t: int, action: IntArray) -> Feedback:
-        """What the arms bring; call `observe` first."""
-        reward = self._values[self._row, action]
-        return Feedback(reward, self._best[self._row] - reward)
+        reward = self._values[self.row, action]
+        return Feedback(reward, self._best[self.row] - reward)
 
     def best_action(self, t: int) -> IntArray:
         """For the oracle: the best arm for the row that was observed last, the lowest of equals, shape (B,)."""
-        best: IntArray = self._values[self._row].argmax(axis=1)
+        best: IntArray = self._values[self.row].argmax(axis=1)
         return best
 
     def best_single_arm(self, t: int) -> IntArray:
         """The arm with the best mean over all rows, shape (B,)."""
         return self._single
-
-    def bound(self) -> None:
-        """None is known."""

@@ -22,16 +22,15 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
-from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.tables.files import with_digest
 from bandits.theory.best_arm import information_needed
 
-from ..stochastic._arms import bernoulli_round
-from ._battles import votes
+from ..stochastic._arms import Arms
+from ._votes import ratings_of_votes
 
 __all__ = ["Duels", "condorcet_winner", "dueling_bound", "fewest_duels", "wins_by_rating"]
 
@@ -86,11 +85,10 @@ def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
 
 
 @register_environment("duels", source="Yue et al. (2012)")
-class Duels:
+class Duels(Arms):
     """Two options are shown, and one is preferred: answers of language models, designs, rankings.
 
     Args:
-        streams: Random streams of the batch.
         ratings: Elo rating of each option: with 100 points more, it is preferred in 64 % of the comparisons.
         wins: Instead of ratings: probability that the option of the row is preferred to that of the column.
         n_options: Instead of both: number of options, with ratings drawn for every replication.
@@ -120,8 +118,7 @@ class Duels:
                 "table of votes"
             )
         if data is not None:
-            found = votes(data, digest)
-            ratings, self.note = found.ratings, found.note
+            ratings, self.note = ratings_of_votes(data, digest)
         if wins is not None:
             self.wins = _probabilities(wins)
         elif ratings is not None:
@@ -135,28 +132,10 @@ class Duels:
                 "every option loses to another one more often than not, so none is the best: see the rows of wins"
             )
         gap = np.take_along_axis(self.wins, self.winner[None, None], axis=0)[0] - 0.5
-        self._gaps = ((gap[:, None] + gap) / 2).reshape(k * k, -1)
-        self._wins = self.wins.reshape(k * k, -1)
-        self._best = np.broadcast_to(self.winner * (k + 1), streams.size).astype(np.int64)
-        self._stream, self._feedback = streams.reward, Feedback(empty(streams.size), empty(streams.size))
+        super().__init__(streams, self.wins.reshape(k * k, -1), None)
+        self.gaps = ((gap[:, None] + gap) / 2).reshape(k * k, -1)  # the best pair is not the one that wins most often
+        self._best = np.broadcast_to(self.winner * (k + 1), streams.size).astype(np.int64)  # the winner with itself
         self.problem = Problem(n_arms=k * k, n_options=k, reward_range=(0.0, 1.0), feedback="preference")
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
-
-    def step(self, t: int, action: IntArray) -> Feedback:
-        out = self._feedback
-        bernoulli_round(self._wins, self._gaps, action, self._stream.uniform(t), out.reward, out.regret)
-        return out
-
-    def best_action(self, t: int) -> IntArray:
-        """For the oracle: the best option compared with itself, (B,)."""
-        return self._best
-
-    def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """How much worse than the best option the two of a pair are, (B,)."""
-        gaps: FloatArray = self._gaps[action, np.arange(action.size) if self._gaps.shape[1] > 1 else 0]
-        return gaps
 
     def fewest_samples(self, delta: float) -> float | None:
         """Lower bound on the mean number of duels of an agent that names the best option; None if instances differ."""
@@ -182,26 +161,26 @@ def _drawn(streams: Streams, n_options: int, spread: float) -> FloatArray:
 
 
 def _finite(ratings: Sequence[float]) -> FloatArray:
-    found = np.asarray(ratings, dtype=np.float64)
-    if found.ndim != 1 or not found.size or not np.isfinite(found).all():
+    values = np.asarray(ratings, dtype=np.float64)
+    if values.ndim != 1 or not values.size or not np.isfinite(values).all():
         raise ValueError(f"ratings must be a list of numbers, such as [1200, 1100]; got {ratings!r}")
-    return found
+    return values
 
 
 def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
     try:
-        found = np.asarray(wins, dtype=np.float64)
+        matrix = np.asarray(wins, dtype=np.float64)
     except ValueError:  # rows of different length
-        found = np.empty(0)
-    if found.ndim != 2 or not found.size or found.shape[0] != found.shape[1]:
+        matrix = np.empty(0)
+    if matrix.ndim != 2 or not matrix.size or matrix.shape[0] != matrix.shape[1]:
         raise ValueError("wins needs a row and a column for each option, such as [[0.5, 0.7], [0.3, 0.5]]")
-    if not (found >= 0).all() or not (found <= 1).all():
+    if not ((matrix >= 0) & (matrix <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
-    wrong = np.argwhere(np.abs(found + found.T - 1) > 1e-6)  # float32 will do
+    wrong = np.argwhere(np.abs(matrix + matrix.T - 1) > 1e-6)  # float32 will do
     if len(wrong):
         i, j = wrong[0]
         raise ValueError(
-            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {found[i, j]:g} and {found[j, i]:g}"
+            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {matrix[i, j]:g} and {matrix[j, i]:g}"
             + (": an option wins half of the comparisons with itself" if i == j else "")
         )
-    return found[:, :, None]
+    return matrix[:, :, None]

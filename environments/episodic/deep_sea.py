@@ -29,7 +29,6 @@ class DeepSea(MDP):
     """A sea with a treasure at the end of a single path, away from the small rewards.
 
     Args:
-        streams: Random streams of the batch.
         size: Rows and columns N, and rounds of an episode.
         shuffled: Draw for each cell which action leads to the right. Else it is always action 1.
     """

@@ -60,7 +60,6 @@ class MDP:
     """A Markov decision process: actions earn rewards of 0 or 1, and change the state of the next round.
 
     Args:
-        streams: Random streams of the batch.
         transitions: Probability of each next state, for each state and action: (S, K, S).
         rewards: Mean reward for each state and action, in [0, 1]: (S, K).
         episode: Rounds of an episode. Each episode begins in state 0.
@@ -103,7 +102,6 @@ class MDP:
         return self._seen
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Play one round."""
         out, streams = self._feedback, self._streams
         move(
             self._state, action, self._means, self._gaps[self._round(t)], self._reached,

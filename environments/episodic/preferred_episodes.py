@@ -7,7 +7,7 @@ episode it may ask, and hears that the first tour was better with probability
 
 where R1 and R2 are the sums of mean rewards along them. An action is a pair: arm ``i K + j`` is action i for the first
 traveller and j for the second, and the context is the pair of their states. In the round for the question, arm 0 does
-not ask, and any other does; an episode of the `Problem` is one round longer for it. Without an answer, the feedback is
+not ask, and any other does; an episode of the `Problem` is one round longer for it. Without a question, the feedback is
 1/2. Regret is that of both travellers, whether it was asked or not. The log counts the questions in ``asked``.
 
 References:
@@ -37,12 +37,11 @@ class PreferredEpisodes(MDP):
     """Episodes in pairs: somebody says which was better, if asked.
 
     Args:
-        streams: Random streams of the batch.
         transitions: Probability of each next state, for each state and action: (S, K, S). None: a river with 4 states,
             as in ``river_swim``.
         rewards: Mean reward for each state and action, in [0, 1]: (S, K).
         episode: Rounds of an episode, without that for the question.
-        sharpness: How surely the better episode wins: with 5, one that brings 0.2 more does so in 73 of 100 answers.
+        sharpness: How surely the better episode wins: with 5, one that brings 0.2 more does so in 73 of 100 cases.
     """
 
     examples = (
@@ -60,7 +59,7 @@ class PreferredEpisodes(MDP):
         sharpness: float = 5.0,
     ) -> None:
         if not 0 < sharpness < np.inf:
-            raise ValueError(f"sharpness must be positive and finite, got {sharpness}: else all answers are noise")
+            raise ValueError(f"sharpness must be positive and finite, got {sharpness}: else all preferences are noise")
         if (transitions is None) != (rewards is None):
             raise ValueError("give both transitions and rewards, or neither for a river")
         if transitions is None or rewards is None:
@@ -89,7 +88,7 @@ class PreferredEpisodes(MDP):
         return seen
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Lead both one round further, or answer."""
+        """Lead both one round further, or say which tour was better."""
         h, half = self._round(t), np.full(action.size, 0.5)
         if h == len(self._gaps):
             asks = action > 0
@@ -105,7 +104,7 @@ class PreferredEpisodes(MDP):
         return Feedback(half, regret[0] + regret[1])
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle, which needs no answers: shape (B,)."""
+        """For the oracle, which never asks: shape (B,)."""
         if (h := self._round(t)) == len(self._best):
             return np.zeros(self._pair.shape[1], dtype=np.int64)
         first, second = self._best[h][self._pair]

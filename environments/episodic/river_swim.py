@@ -41,7 +41,6 @@ class RiverSwim(MDP):
     """States along a river: swimming against the current pays late, but much more.
 
     Args:
-        streams: Random streams of the batch.
         n_states: Number of states S, at least 3.
         episode: Rounds of an episode.
     """

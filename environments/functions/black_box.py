@@ -53,7 +53,7 @@ HEIGHTS = np.array([1.0, 1.2, 3.0, 3.2])
 WIDTHS = np.array(
     [[10, 3, 17, 3.5, 1.7, 8], [0.05, 10, 17, 0.1, 8, 14], [3, 3.5, 1.7, 10, 17, 8], [17, 8, 0.05, 10, 0.1, 14]]
 )
-PLACES = np.array([
+CENTRES = np.array([
     [0.1312, 0.1696, 0.5569, 0.0124, 0.8283, 0.5886],
     [0.2329, 0.4135, 0.8307, 0.3736, 0.1004, 0.9991],
     [0.2348, 0.1451, 0.3522, 0.2883, 0.3047, 0.6650],
@@ -63,7 +63,7 @@ PLACES = np.array([
 
 def hartmann6(point: FloatArray) -> FloatArray:
     """Hartmann's function of six coordinates in [0, 1]: four wells."""
-    away = (WIDTHS[:, :, None] * (point - PLACES[:, :, None]) ** 2).sum(axis=1)
+    away = (WIDTHS[:, :, None] * (point - CENTRES[:, :, None]) ** 2).sum(axis=1)
     value: FloatArray = -(HEIGHTS[:, None] * np.exp(-away)).sum(axis=0)
     return value
 
@@ -82,7 +82,6 @@ class Minimised:
     """A function to minimise.
 
     Args:
-        streams: Random streams of the batch; noise is drawn from ``reward``.
         function: The function.
         sd: Standard deviation of the noise.
     """
@@ -136,7 +135,6 @@ class BlackBox(Minimised):
     """A function of real numbers whose lowest value is wanted.
 
     Args:
-        streams: Random streams of the batch; noise is drawn from ``reward``.
         function: "branin", of 2 numbers, or "hartmann6", of 6.
         sd: Standard deviation of the noise of each evaluation.
     """
@@ -178,15 +176,20 @@ def register_function(name: str, **box: tuple[float, float]) -> Callable[[Callab
             raise BadParameter(f"{function.__name__}() and its box do not fit: {error}") from error
 
         def values(point: FloatArray) -> FloatArray:
-            rows = [dict(zip(box, one, strict=True)) for one in point.T.tolist()]
+            rows = [dict(zip(box, coordinates, strict=True)) for coordinates in point.T.tolist()]
             return np.array([float(function(**row)) for row in rows])
 
         def construct(self: Minimised, streams: Streams, *, sd: float = 0.0) -> None:
             Minimised.__init__(self, streams, Function(values, dict(box)), sd)
 
         summary = (inspect.getdoc(function) or f"{name}, a function to minimise.").split("\n")[0]
-        known = {"__init__": construct, "__doc__": summary, "__module__": function.__module__, "regret_unknown": True}
-        register_environment(name)(type(name, (Minimised,), known))
+        attributes = {
+            "__init__": construct,
+            "__doc__": summary,
+            "__module__": function.__module__,
+            "regret_unknown": True,
+        }
+        register_environment(name)(type(name, (Minimised,), attributes))
         return function
 
     return decorate

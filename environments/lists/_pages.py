@@ -59,9 +59,9 @@ class PageLog:
         rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
         by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
         return self.arms.about() | {
-            "mean": float(sum(one.mean() for one in rewards)),
-            "mean_error": float(np.sqrt(sum(one.var() / len(one) for one in rewards))),
-            "largest": float(sum(one.max() for one in rewards)),
+            "mean": float(sum(of_place.mean() for of_place in rewards)),
+            "mean_error": float(np.sqrt(sum(of_place.var() / len(of_place) for of_place in rewards))),
+            "largest": float(sum(of_place.max() for of_place in rewards)),
             "rounds": self.rounds,
             "features": [],
             "rule": None,
@@ -73,19 +73,9 @@ class PageLog:
 
 @lru_cache(maxsize=4)
 def page_log(
-    data: str,
-    action: str,
-    reward: str,
-    propensity: str | None,
-    position: str,
-    digest: str | None,
-    decimal: str | None = None,
+    data: str, action: str, reward: str, propensity: str | None, position: str, digest: str | None, decimal: str | None
 ) -> PageLog:
-    """Read a log; ``position`` is the column with the place, and all else as in `click_log`.
-
-    Raises:
-        ValueError: One line that says what is wrong with the file.
-    """
+    """Read a log; the arguments are those of `LoggedPages`."""
     if data == BUILT_IN:
         return shop_like()
     if not is_file(data):

@@ -1,4 +1,4 @@
-"""What environments with lists share: a random number for each place, and bounds against the worst arm of the list."""
+"""What environments share in which several arms are played at once: as a list, or by several players."""
 
 from __future__ import annotations
 
@@ -7,11 +7,16 @@ from collections.abc import Sequence
 import numpy as np
 
 from bandits.numerics.streams import Stream
-from bandits.protocol import FloatArray
+from bandits.protocol import Bound, FloatArray, IntArray
 
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 
-__all__ = ["information_terms", "shares", "uniforms_of_places"]
+__all__ = ["at_places", "information_terms", "multiple_plays_bound", "prices_of", "uniforms_of_places"]
+
+
+def at_places(values: FloatArray, action: IntArray) -> FloatArray:
+    """The values (K, B) of the arms of a list (M, B), and 0 at empty places."""
+    return np.where(action >= 0, np.take_along_axis(values, action, axis=0), 0.0)
 
 
 def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
@@ -22,18 +27,22 @@ def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
     return out
 
 
-def shares(name: str, given: Sequence[float] | None, n_places: int) -> FloatArray:
-    """A probability for each place that does not increase from the top: (M,); 1 everywhere if none is given."""
-    found = np.ones(n_places) if given is None else np.array(given, dtype=np.float64)
-    if found.shape != (n_places,) or not (found > 0).all() or not (found <= 1).all() or (np.diff(found) > 0).any():
-        raise ValueError(
-            f"{name} must be {n_places} probabilities above 0, one for each place and none larger than the one before, "
-            f"got {[*(given or [])]}"
-        )
-    return found
-
-
 def information_terms(means: FloatArray, n_places: int) -> FloatArray:
     """``(worst - mean) / kl(mean, worst)`` of each arm outside the best list, (K - M,), against the worst in it."""
     falling = np.sort(means)[::-1]
     return bernoulli_lai_robbins(falling[n_places - 1 :, None])[1:, 0]
+
+
+def multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
+    """Each other arm against the worst of the M best; None if the means (K, B) differ between replications."""
+    if (means != means[:, :1]).any():
+        return None
+    return Bound("Anantharam-Varaiya-Walrand bound", information_terms(means[:, 0], n_places).sum(keepdims=True))
+
+
+def prices_of(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
+    """What each arm brings, (K,), checked; 1 by default."""
+    worth = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
+    if worth.shape != (n_arms,) or not ((worth > 0) & np.isfinite(worth)).all():
+        raise ValueError(f"prices must be {n_arms} positive numbers, one for each {arm}, got {worth.tolist()}")
+    return worth

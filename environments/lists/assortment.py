@@ -22,6 +22,7 @@ from bandits.theory.assortment import best_assortment, chances_to_sell
 
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import PRIORS
+from ._places import prices_of
 
 __all__ = ["Assortment"]
 
@@ -31,7 +32,6 @@ class Assortment:
     """Visitors who buy at most one of the articles that they see.
 
     Args:
-        streams: Random streams of the batch.
         n_places: How many articles can be shown, M.
         attraction: How attractive each article is, from 0 to 1, where to buy nothing has 1. One that a share p of the
             visitors buys if it stands alone has ``p / (1 - p)``.
@@ -57,11 +57,7 @@ class Assortment:
             raise ValueError(f"attraction must be from 0 to 1, where to buy nothing has 1, got {[*(attraction or [])]}")
         if not 1 <= n_places <= len(values):
             raise ValueError(f"n_places must be from 1 to the {len(values)} articles there are, got {n_places}")
-        worth = np.ones(len(values)) if prices is None else np.array(prices, dtype=np.float64)
-        if worth.shape != (len(values),) or not ((worth > 0) & np.isfinite(worth)).all():
-            raise ValueError(
-                f"prices must be {len(values)} positive numbers, one for each article, got {worth.tolist()}"
-            )
+        worth = prices_of(prices, len(values), "article")
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices, self._noise = worth, streams.reward
         self._best = best_assortment(self._attraction, worth, n_places)

@@ -26,7 +26,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.tables.files import with_digest
 
-from ..contextual.logged import HALVES, next_rows, score_halves
+from ..contextual._replay import Replay
 from ._pages import LIMITS, page_log
 
 __all__ = ["LoggedPages"]
@@ -37,7 +37,6 @@ class LoggedPages:
     """A log of pages with several places, replayed by rejection.
 
     Args:
-        streams: Random streams of the batch; rows are drawn from ``context``.
         data: A table with a row for each place of a page, such as the Open Bandit Dataset, or "shop_like", which is
             synthetic.
         position: Column with the place.
@@ -71,15 +70,11 @@ class LoggedPages:
     ) -> None:
         self._log = log = page_log(data, action, reward, propensity, position, digest, decimal)
         self.note = " ".join(filter(None, (self.note, log.arms.note)))
-        n_places, size = len(log.places), streams.size
-        self._key, self._half_key = streams.context.key, streams.instance.key._replace(first=np.uint64(0))
-        self._read, self._row = np.zeros((2, n_places, size), dtype=np.int64)
-        self._none, self._first = np.full(size, -1), len(log.arms.arms) * np.arange(n_places)[:, None]
-        self._total, self._used = np.zeros((2, size))
-        self._half_total, self._half_count = np.zeros((2, n_places, HALVES, size))
+        n_places, n_arms = len(log.places), len(log.arms.arms)
+        self._replays = [Replay(log.pairs, streams) for _ in range(n_places)]
+        self._total, self._used = np.zeros((2, streams.size))
         self.most_rounds = log.rounds
-        low, high = float(min(log.arms.reward.min(), 0.0)), float(max(log.arms.reward.max(), 1.0))
-        self.problem = Problem(n_arms=len(log.arms.arms), n_places=n_places, reward_range=(low, high))
+        self.problem = Problem(n_arms=n_arms, n_places=n_places, reward_range=log.arms.reward_range)
 
     def observe(self, t: int) -> None:
         """There is no context."""
@@ -88,25 +83,23 @@ class LoggedPages:
         """What was seen of a list (M, B); the regret is NaN."""
         pairs = self._log.pairs
         shown = np.full(action.shape, np.nan)
-        for place, wanted in enumerate(np.where(action >= 0, self._first + action, -1)):
-            read, row = self._read[place], self._row[place]
-            next_rows(self._key, *pairs.copies, pairs.action, self._none, False, read, row)
-            there = wanted >= 0
-            next_rows(
-                self._key, *pairs.copies, pairs.action, np.where(there, wanted, pairs.action[row]), True, read, row
-            )
-            reward = np.where(there, pairs.reward[row], 0.0)
+        for place, replay in enumerate(self._replays):
+            there, wanted = action[place] >= 0, place * self.problem.n_arms + action[place]
+            replay.advance()
+            replay.advance(np.where(there, wanted, pairs.action[replay.row]), skip=True)
+            reward = np.where(there, pairs.reward[replay.row], 0.0)
             shown[place, there] = reward[there]
-            self._used += there / pairs.propensity[row]
-            score_halves(self._half_key, row, reward, self._half_total[place], self._half_count[place])
+            self._used += there / pairs.propensity[replay.row]
+            replay.score(reward)
         total = np.nansum(shown, axis=0)
         self._total += total
         return Feedback(total, np.full(len(total), np.nan), shown)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """See `logged`: the reward on random halves of the log, and how much of it was used up."""
-        halves = t * (self._half_total / np.maximum(self._half_count, 1)).sum(axis=0)
-        halves = np.where((self._half_count > 0).all(axis=0), halves, self._total)
+        total = np.array([replay.half_total for replay in self._replays])
+        rounds = np.array([replay.half_rounds for replay in self._replays])
+        halves = np.where((rounds > 0).all(axis=0), t * (total / np.maximum(rounds, 1)).sum(axis=0), self._total)
         used = self._used / (len(self._log.place) * len(self._log.places))
         return {"log_share": used, "halves": halves.astype(np.float32)}
 

@@ -2,7 +2,7 @@
 
 For each visitor, article k has d features x[k], which are positive and sum to 1, such as the reasons for which it could
 please. Its attraction is linear in them: ``x[k] . theta``, where theta is the same for all visitors, and nobody knows
-it. How a visitor then looks through the list and clicks is told in ``ranking.py``.
+it. How a visitor then looks through the list and clicks is described in ``ranking.py``.
 
 References:
     [1] Zong, Ni, Sung, Ke, Wen and Kveton, "Cascading Bandits for Large-Scale Recommendation Problems", UAI 2016.
@@ -11,13 +11,14 @@ References:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Literal
 
 import numpy as np
 
 from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, FloatArray, Problem
+from bandits.protocol import Context, FloatArray
 from bandits.registry import register_environment
 
 from .ranking import Ranking
@@ -30,7 +31,6 @@ class PersonalRanking(Ranking):
     """A list for each visitor, whose taste is linear in features.
 
     Args:
-        streams: Random streams of the batch.
         n_arms: Number of articles K.
         n_places: Length M of the list.
         n_features: Number of features d of each article.
@@ -62,20 +62,11 @@ class PersonalRanking(Ranking):
         super().__init__(streams, clicks=clicks, n_places=n_places, attraction=unknown, looks=looks, stays=stays)
         self._parameter = most * streams.instance.uniforms(0, n_features)
         self._visitors, self._shape = streams.context, (n_features, n_arms, streams.size)
-        known = self.problem
-        self.problem = Problem(
-            n_arms=n_arms,
-            n_places=n_places,
-            reward_range=known.reward_range,
-            looks=known.looks,
-            context=Context(
-                n_features=n_features,
-                per_arm=True,
-                feature_norm=1.0,
-                feature_range=(0.0, 1.0),
-                parameter_norm=float(most * np.sqrt(n_features)),
-            ),
+        norm = float(most * np.sqrt(n_features))
+        context = Context(
+            n_features=n_features, per_arm=True, feature_norm=1.0, feature_range=(0.0, 1.0), parameter_norm=norm
         )
+        self.problem = replace(self.problem, context=context)
 
     def observe(self, t: int) -> FloatArray:
         """Features of the articles for the next visitor, (d, K, B)."""

@@ -1,4 +1,4 @@
-"""Pools of answers whose errors are known: made ones, digits, and tables that users bring."""
+"""Pools of answers whose errors are known: a synthetic one, and digits."""
 
 from __future__ import annotations
 
@@ -8,13 +8,12 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.labelling.answers import read_answers
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray
 
 from ..contextual._data import labelled
 
-__all__ = ["Pool", "digits", "made", "of_table"]
+__all__ = ["Pool", "digits", "made"]
 
 GROUPS, OF_EACH, FAILING = 24, 25, 4
 SIMILAR = 100  # images of a digit, which the classifier of "digits" has not seen
@@ -24,16 +23,14 @@ class Pool(NamedTuple):
     """Items, and whether the classifier gets them wrong.
 
     Attributes:
-        features: Of each item, (K, n).
-        wrong: (K, 1), or (K, B) if replications differ.
+        features: Embedding of each item, (K, n).
+        wrong: Which items are errors, (K, 1), or (K, B) if replications differ.
         guesses: What the classifier takes each item for, int64 (K,); None if that is not known.
-        note: What was assumed while a file was read; None if nothing was.
     """
 
     features: FloatArray
     wrong: NDArray[np.bool_]
     guesses: IntArray | None = None
-    note: str | None = None
 
 
 def made(streams: Streams) -> Pool:
@@ -54,10 +51,10 @@ def digits(seed: int) -> Pool:
 
     known = labelled("digits", None, None, False)
     images, numbers = known.features, known.labels
-    one = Streams(seed, 1).instance
-    order = one.permutation(1, len(numbers))[:, 0]
+    stream = Streams(seed, 1).instance
+    order = stream.permutation(1, len(numbers))[:, 0]
     unseen = np.zeros(len(numbers), dtype=np.bool_)
-    for digit in one.permutation(2, 10)[:3, 0]:
+    for digit in stream.permutation(2, 10)[:3, 0]:
         of_digit = order[numbers[order] == digit]
         away = cdist(images[of_digit[:1]], images[of_digit])[0]
         unseen[of_digit[np.argsort(away, kind="stable")[:SIMILAR]]] = True
@@ -65,20 +62,3 @@ def digits(seed: int) -> Pool:
     learnt, pool = order[:half][~unseen[order[:half]]], order[half:][: GROUPS * OF_EACH]
     guesses = numbers[learnt[cdist(images[pool], images[learnt], "sqeuclidean").argmin(axis=1)]]
     return Pool(images[pool], (guesses != numbers[pool])[:, None], guesses.astype(np.int64))
-
-
-def of_table(
-    data: str, label: str | None, guess: str | None, right: str | None, features: tuple[str, ...] | None,
-    digest: str | None, decimal: str | None,
-) -> Pool:  # fmt: skip  # arguments in rows that belong together
-    """The answers of a table that somebody has checked.
-
-    Raises:
-        ValueError: One line that says what is wrong with the table.
-    """
-    read = read_answers(data, label, guess, right, features, digest, decimal)
-    wrong = read.wrong[read.checked] == 1.0
-    if not wrong.any():
-        raise ValueError(f"{data} has no error among {wrong.size} checked answers: there is nothing to find")
-    guesses = None if read.guesses is None else read.guesses[read.checked]
-    return Pool(read.features[read.checked], wrong[:, None], guesses, read.note)

@@ -21,13 +21,14 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from bandits.labelling.answers import read_answers
 from bandits.labelling.patterns import groups_of, links_between
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.tables.files import is_file, with_digest
 
-from ._pools import digits, made, of_table
+from ._pools import digits, made
 
 __all__ = ["Failures"]
 
@@ -39,7 +40,6 @@ class Failures:
     """Answers of a classifier, to be checked one by one, to find the kinds of input that it gets wrong.
 
     Args:
-        streams: Random streams of the batch.
         data: A table with a row for each answer; "made", 600 items in 24 groups, 4 of which fail; or "digits", 600
             images of scikit-learn, where the classifier has not seen some kinds of handwriting.
         label: Column with the right answer.
@@ -72,18 +72,23 @@ class Failures:
     ) -> None:
         if neighbours < 1:
             raise ValueError(f"neighbours must be at least 1, got {neighbours}")
-        given = {"label": label, "guess": guess, "right": right, "features": features}
+        columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)
-            items, wrong, guesses, self.note = of_table(data, label, guess, right, names, digest, decimal)
+            table = read_answers(data, label, guess, right, names, digest, decimal)
+            checked, self.note = table.checked, table.note
+            items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
+            guesses = None if table.guesses is None else table.guesses[checked]
+            if not wrong.any():
+                raise ValueError(f"{data} has no error among {wrong.size} checked answers: there is nothing to find")
         elif data not in ("made", "digits"):
             raise ValueError(f"data must be made, digits or a file, such as answers.csv, got '{data}'")
-        elif named := [name for name, value in given.items() if value is not None]:
+        elif named := [name for name, value in columns.items() if value is not None]:
             raise ValueError(f"{named[0]} goes with a file of yours, and '{data}' is built in: leave it out")
         else:
-            items, wrong, guesses, _ = made(streams) if data == "made" else digits(streams.seed)
+            items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
         links = links_between(items, neighbours)
-        self.patterns = [[group for group in groups_of(links, one) if len(group) >= FEWEST] for one in wrong.T]
+        self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
         self._lane, self._unknown = np.arange(streams.size), np.full(streams.size, np.nan)
@@ -101,17 +106,17 @@ class Failures:
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Check an item of each replication."""
-        found = self.wrong[action, self._lane] & ~self._checked[action, self._lane]
+        is_new_error = self.wrong[action, self._lane] & ~self._checked[action, self._lane]
         self._checked[action, self._lane] = True
-        return Feedback(found.astype(np.float64), self._unknown)
+        return Feedback(is_new_error.astype(np.float64), self._unknown)
 
     def log(self, t: int) -> dict[str, IntArray]:
         """Patterns of which enough errors were found."""
-        found = np.zeros(self._lane.size, dtype=np.int64)
+        n_found = np.zeros(self._lane.size, dtype=np.int64)
         for b in self._lane:
             patterns = self.patterns[b % len(self.patterns)]
-            found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
-        return {"patterns": found}
+            n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
+        return {"patterns": n_found}
 
     def bound(self) -> None:
         """None is known."""

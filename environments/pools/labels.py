@@ -34,7 +34,7 @@ __all__ = ["Labels"]
 @lru_cache(maxsize=4)
 def spring(side: int) -> tuple[FloatArray, FloatArray]:
     """Items on a square, (side^2, 2), and their labels, by the classical method of Runge and Kutta."""
-    k, w = (one.ravel() for one in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
+    k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
     state, h = np.stack([np.full(k.size, 0.5), np.zeros(k.size)]), 0.02
     highest = state[0].copy()
 
@@ -56,19 +56,14 @@ def spring(side: int) -> tuple[FloatArray, FloatArray]:
 def of_table(
     data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
 ) -> tuple[FloatArray, FloatArray, str | None]:
-    """Items, labels, and what was assumed while the file was read.
-
-    Raises:
-        ValueError: One line that says what is wrong with the table.
-    """
+    """Items, labels, and what was assumed while the file was read."""
     if label is None:
         raise ValueError(f"label is missing: name the column of {data} that holds the labels")
     table = read_table(data, digest, decimal)
     names = table.others(label) if features is None else features
     if not len(table) or not names:
         raise ValueError(f"{data} has {len(table)} rows and {len(names)} columns beside the labels: give some of each")
-    items = np.stack([table.numbers(name) for name in names], axis=1)
-    return standardised(items, data), table.numbers(label, "labels"), table.note
+    return standardised(table.matrix(names), data), table.numbers(label, "labels"), table.note
 
 
 @register_environment("labels", source="Shimizu et al. (2024)")
@@ -76,7 +71,6 @@ class Labels:
     """A pool of items whose labels are to be predicted from a few.
 
     Args:
-        streams: Random streams of the batch; noise is drawn from ``reward``.
         data: "spring", which is made, or a table with a row for each item.
         label: Column of the table with the label of every item.
         features: Columns with the numbers that describe an item. Default: all others.
@@ -132,7 +126,6 @@ class Labels:
         """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Tell the labels."""
         return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
 
     def log(self, t: int) -> dict[str, FloatArray]:

@@ -13,7 +13,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray
 from bandits.tables.number_files import ENDINGS, read_numbers
 
-__all__ = ["NETWORKS", "gossip_matrix", "is_connected", "reached", "resolve"]
+from ..side_observations._sight import n_nodes
+
+__all__ = ["NETWORKS", "gossip_matrix", "reached", "resolve"]
 
 BoolArray = NDArray[np.bool_]
 
@@ -36,7 +38,7 @@ def gossip_matrix(
     if edge_probability is not None and network != "erdos_renyi":
         raise ValueError("edge_probability is of use with network='erdos_renyi' alone: leave it out")
     if not isinstance(network, str):
-        return _stochastic(_square(network, bandit.size))
+        return _stochastic(network, bandit.size)
     if network in NETWORKS:
         return _uniform(_edges(network, bandit, 0.3 if edge_probability is None else edge_probability, seed))
     raise ValueError(
@@ -45,38 +47,33 @@ def gossip_matrix(
     )
 
 
-def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
+def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file's name by the means or the gossip matrix in it, and a graph object by its gossip matrix.
 
     Raises:
         ValueError: The file holds no table of numbers, or the graph's nodes are not the learners 0..N-1.
     """
-    plain = dict(given)
+    plain = dict(parameters)
     for name in ("network", "means"):
-        file: Any = given.get(name)
+        file: Any = parameters.get(name)
         if isinstance(file, os.PathLike) or (isinstance(file, str) and file.lower().endswith(ENDINGS)):
             rows = read_numbers(file)
             for r, row in enumerate(rows if name == "means" else [], start=1):
                 if None in row:
                     raise ValueError(f"{file}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
             plain[name] = [[0.0 if entry is None else entry for entry in row] for row in rows]
-    network: Any = given.get("network")
+    network: Any = parameters.get("network")
     if all(hasattr(network, name) for name in ("nodes", "edges", "has_edge")):
         plain["network"] = _of_graph(network)
     return plain
 
 
 def _of_graph(graph: Any) -> list[list[float]]:
-    """Matrix of a graph: a learner asks each neighbour in proportion to the edge's "weight", which is 1 if not given.
+    """Matrix of a graph: a learner asks each neighbour in proportion to the edge's "weight", which is 1 by default.
 
     An edge of a directed graph points from who asks to who is asked; parallel edges add up; loops do not count.
     """
-    n = len(graph.nodes)
-    if set(graph.nodes) != set(range(n)):
-        raise ValueError(
-            f"the nodes of the network must be the learners 0..{n - 1}; "
-            "networkx.convert_node_labels_to_integers numbers them"
-        )
+    n = n_nodes(graph, "network", "learners")
     weights = np.zeros((n, n))
     for i in range(n):
         for j in range(n):
@@ -95,23 +92,20 @@ def _weight(weight: Any, i: int, j: int) -> float:
     return float(weight)
 
 
-def _square(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
+def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
+    """Check that there are n rows of n probabilities, or of zeros for a learner that asks nobody."""
     for i, row in enumerate(rows):
         if len(row) != n:
             raise ValueError(f"network[{i}] has {len(row)} entries, expected {n}: one for each learner")
     if len(rows) != n:
         raise ValueError(f"network has {len(rows)} rows, expected {n}: one for each learner")
-    return np.array([[float(entry) for entry in row] for row in rows])
-
-
-def _stochastic(matrix: FloatArray) -> FloatArray:
-    """Check that rows are probabilities, or zero for a learner that asks nobody."""
+    matrix = np.array(rows, dtype=np.float64)
     for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
     total = matrix.sum(axis=1)
-    for i in np.flatnonzero((np.abs(total - 1.0) > 1e-6) & (total != 0.0)):  # float32 will do
+    for learner in np.flatnonzero((np.abs(total - 1.0) > 1e-6) & (total != 0.0)):  # float32 will do
         raise ValueError(
-            f"row {i} of network sums to {total[i]:.10g}, expected 1 (or all zeros for a learner that asks nobody)"
+            f"row {learner} of network sums to {total[learner]:.10g}, expected 1 (or all zeros if it asks nobody)"
         )
     return _uniform(matrix)
 
@@ -152,21 +146,18 @@ def _random_graph(bandit: IntArray, edge_probability: float, seed: int) -> BoolA
     n = bandit.size
     upper = np.triu_indices(n, 1)
     stream = Streams(seed, 1).network
+    alike = bandit[:, None] == bandit
+    firsts = alike.argmax(axis=1) == np.arange(n)  # one learner of each bandit
     for attempt in range(_ATTEMPTS):
         edges = np.zeros((n, n), dtype=np.bool_)
         edges[upper] = stream.uniforms(attempt, upper[0].size)[:, 0] < edge_probability
         edges |= edges.T
-        if all(is_connected(edges[np.ix_(bandit == m, bandit == m)]) for m in range(int(bandit.max()) + 1)):
+        if reached(edges & alike, firsts).all():
             return edges
     raise ValueError(
         f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
         f"in {_ATTEMPTS} attempts: raise it"
     )
-
-
-def is_connected(edges: BoolArray) -> bool:
-    """Whether every learner reaches every other along the edges (n, n), in their direction."""
-    return all(bool(reached(edges, np.arange(len(edges)) == i).all()) for i in range(len(edges)))
 
 
 def reached(edges: BoolArray, sources: BoolArray) -> BoolArray:

@@ -21,7 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ..lists._places import information_terms, uniforms_of_places
+from ..lists._places import multiple_plays_bound, uniforms_of_places
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import PRIORS, probabilities
 
@@ -33,7 +33,6 @@ class Channels:
     """Players who get nothing where they meet, such as radios that share channels.
 
     Args:
-        streams: Random streams of the batch.
         n_players: Number of players N.
         means: Probability that each arm pays a player who is alone on it.
         n_arms: Number of arms K, with ``prior``.
@@ -80,7 +79,4 @@ class Channels:
 
     def bound(self) -> Bound | None:
         """That of somebody who plays N arms at once and sees all rewards; None for drawn means."""
-        if (self.means != self.means[:, :1]).any():
-            return None
-        terms = information_terms(self.means[:, 0], len(self.collisions))
-        return Bound("Anantharam-Varaiya-Walrand bound", terms.sum(keepdims=True))
+        return multiple_plays_bound(self.means, len(self.collisions))

@@ -33,6 +33,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from ..contextual.linear import table
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
 from ._gossip_matrix import gossip_matrix, reached, resolve
@@ -93,7 +94,6 @@ class Collaborative:
     """N learners on M bandits who gossip about arms.
 
     Args:
-        streams: Random streams of the batch.
         n_learners: Number of learners N.
         n_bandits: Number of bandits M. Leave it out if ``means`` are given.
         n_arms: Number of arms K of the reference instance. Leave it out if ``means`` are given.
@@ -107,10 +107,10 @@ class Collaborative:
             numbers. From Python also a networkx graph whose nodes are the learners 0..N-1.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         peers: Largest group of learners of one bandit who may know each other. None means no limit.
-        delay: Rounds from a question to its answer.
-        loss: Probability that an answer is lost.
-        budget: Largest total number of answers that each learner may get.
-        away: Periods [learner, first round, last round] in which a learner plays on but neither asks nor answers.
+        delay: Rounds from a question to its reply.
+        loss: Probability that a reply is lost.
+        budget: Largest total number of replies that each learner may get.
+        away: Periods [learner, first round, last round] in which a learner plays on but neither asks nor replies.
         splits: Periods [first round, last round, n] in which learners below n and the others cannot ask each other.
     """
 
@@ -245,9 +245,8 @@ class Collaborative:
         """Each learner's best arms, the first of equals, the second, and so on: (N, K) with one True in a row."""
         tied = (self._gaps == 0.0)[self.bandit]
         rank = np.cumsum(tied, axis=1)
-        most = int(tied.sum(axis=1).max())
         last = tied.sum(axis=1)
-        return [tied & (rank == np.minimum(j + 1, last)[:, None]) for j in range(most)]
+        return [tied & (rank == np.minimum(j + 1, last)[:, None]) for j in range(last.max())]
 
     def remarks(self, agent: Any) -> list[str]:
         """Name the learners that a bandit's best arm cannot reach, and pass on what the agent remarks."""
@@ -261,16 +260,16 @@ class Collaborative:
         if Abilities.of(agent).knows_bandits:
             edges = edges & (self.bandit[:, None] == self.bandit)
         best = (self._gaps == 0.0)[self.bandit]
-        served, kept = np.zeros((2, len(self.bandit)), dtype=np.bool_)
+        served, has_source = np.zeros((2, len(self.bandit)), dtype=np.bool_)
         for arm in np.flatnonzero(best.any(axis=0)):
             keen = best[:, arm]  # who goes on recommending this arm once they know it
             sources = keen & keeps(np.full_like(self.bandit, arm)).all(axis=1)
             served |= keen & reached(edges & keen[None, :] & keen[:, None], sources)
-            kept |= keen & sources.any()
+            has_source |= keen & sources.any()
         unreached = []
         for m in np.unique(self.bandit[~served]):  # whom none of its best arms reaches
             missed = np.flatnonzero(~served & (self.bandit == m))
-            cause = "no path of gossip" if kept[missed[0]] else f"nobody keeps arm {self.best[m]}"
+            cause = "no path of gossip" if has_source[missed[0]] else f"nobody keeps arm {self.best[m]}"
             unreached.append(f"bandit {m}: learners {', '.join(map(str, missed))} ({cause})")
         if unreached:
             lines.append("its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(unreached))
@@ -320,24 +319,14 @@ def _means(
         if n_bandits < 1 or n_arms < n_bandits:
             raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), and that at least 1")
         return reference_means(n_bandits, n_arms)
-    for name, given, implied in (
-        ("n_bandits", n_bandits, len(means)),
-        ("n_arms", n_arms, len(means[0]) if means else 0),
-    ):
-        if given is not None and given != implied:
-            raise ValueError(f"{name} is {given} but means says {implied}: leave {name} out")
-    if not means or not means[0]:
-        raise ValueError("means must be M lists of K numbers, one list for each bandit")
-    for m, row in enumerate(means):
-        if len(row) != len(means[0]):
-            raise ValueError(
-                f"means[{m}] has {len(row)} entries, expected {len(means[0])}: all bandits have the same arms"
-            )
-        for k, mean in enumerate(row):
-            if not math.isfinite(mean) or (rewards == "bernoulli" and not 0 <= mean <= 1):
-                wanted = "the mean of a Bernoulli arm lies in [0, 1]" if rewards == "bernoulli" else "it must be finite"
-                raise ValueError(f"means[{m}][{k}] = {mean:g}: {wanted}")
-    return np.array(means, dtype=np.float64)
+    rows = table(means, "means", "bandit", "arm")
+    for name, stated, implied in (("n_bandits", n_bandits, rows.shape[0]), ("n_arms", n_arms, rows.shape[1])):
+        if stated not in (None, implied):
+            raise ValueError(f"{name} is {stated} but means says {implied}: leave {name} out")
+    if rewards == "bernoulli":
+        for m, k in np.argwhere((rows < 0) | (rows > 1)):
+            raise ValueError(f"means[{m}][{k}] = {rows[m, k]:g}: the mean of a Bernoulli arm lies in [0, 1]")
+    return rows
 
 
 def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: int) -> IntArray:

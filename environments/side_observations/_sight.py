@@ -1,10 +1,11 @@
-"""Who sees whom, and how well: instances with side observations from matrices, named graphs and numbered draws."""
+"""Who sees whom, and how well: instances with side observations from matrices, files, graphs and numbered draws."""
 
 from __future__ import annotations
 
 import math
+import os
 import warnings
-from collections.abc import Sequence, Sized
+from collections.abc import Mapping, Sequence, Sized
 from typing import Any, Literal, cast
 
 import numpy as np
@@ -12,8 +13,9 @@ from numpy.typing import NDArray
 
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray
+from bandits.tables.number_files import read_numbers
 
-__all__ = ["Entry", "Graph", "Sigma", "instance"]
+__all__ = ["Entry", "Graph", "Sigma", "instance", "n_nodes", "resolve"]
 
 Entry = float | str | None
 Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
@@ -24,7 +26,6 @@ _MEANS, _SEES, _LEVELS = 0, 1, 2  # their tables
 
 
 def instance(
-    *,
     means: Sequence[float] | None,
     sigma: Sigma,
     graph: Graph | None,
@@ -46,19 +47,19 @@ def instance(
         raise ValueError("directed says that a list of pairs is one of edges i -> j: give such a list for graph")
     rows = _rows(sigma)
     mean = None if means is None else _finite(means)
-    count = _count(rows if mean is None else mean, n_arms)
+    k = _n_arms(rows if mean is None else mean, n_arms)
     drawn = Streams(_SEED, first=draw).instance
-    mean = drawn.uniforms(_MEANS, count).ravel() if mean is None else mean
+    mean = drawn.uniforms(_MEANS, k).ravel() if mean is None else mean
     if (density is not None) != (graph == "random"):
         raise ValueError("graph='random' and density, the share of the other arms that an arm sees, go together")
     if rows is not None:
         if graph is not None:
             raise ValueError("graph goes with one number for sigma: a matrix of levels says already who sees whom")
-        return mean, _matrix(rows, count)
+        return mean, _matrix(rows, k)
     low, high = _interval(sigma, graph)
     if density is not None:
-        return mean, _drawn(drawn, density, low, high, count)
-    return mean, np.where(_sees(graph, directed, count), low, np.inf)
+        return mean, _drawn(drawn, density, low, high, k)
+    return mean, np.where(_sees(graph, directed, k), low, np.inf)
 
 
 def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
@@ -78,7 +79,7 @@ def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int)
     return levels
 
 
-def _count(known: Sized | None, n_arms: int | None) -> int:
+def _n_arms(known: Sized | None, n_arms: int | None) -> int:
     """Number of arms, from what has an entry for each, if anything has."""
     if known is not None:
         if n_arms not in (None, len(known)):
@@ -168,3 +169,57 @@ def _sees(graph: Graph | None, directed: bool, n_arms: int) -> NDArray[np.bool_]
                 raise ValueError(f"graph has {list(group)}: with directed=true each entry is a pair [i, j], i sees j")
             sees[np.ix_(group[:1] if directed else group, group)] = True
     return sees
+
+
+def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace a file's name for sigma by the matrix in it, and a graph object by its edges.
+
+    Raises:
+        ValueError: The file holds no square matrix, or the graph's nodes are not the arms 0..K-1.
+    """
+    plain = dict(parameters)
+    sigma: Any = parameters.get("sigma")
+    graph: Any = parameters.get("graph")
+    if isinstance(sigma, str | os.PathLike):
+        plain["sigma"] = _square(sigma)
+    if all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed")):
+        plain["graph"] = _edges(graph, parameters)
+        if graph.is_directed():
+            plain["directed"] = True
+    return plain
+
+
+def _square(file: str | os.PathLike[str]) -> list[list[float]]:
+    """The matrix in a file, an empty cell standing for infinity."""
+    rows = read_numbers(file)
+    for r, row in enumerate(rows, start=1):
+        if len(row) != len(rows):
+            raise ValueError(f"{file}: row {r} of {len(rows)} has {len(row)} entries, expected K rows of K for sigma")
+    return [[math.inf if level is None else level for level in row] for row in rows]
+
+
+def _edges(graph: Any, parameters: Mapping[str, Any]) -> list[list[int]]:
+    """Edges of a graph object such as networkx makes, sorted, without loops: every arm sees itself anyway."""
+    n, directed = n_nodes(graph, "graph", "arms"), bool(graph.is_directed())
+    if parameters.get("directed", directed) != directed:
+        kind = "directed" if directed else "undirected"
+        raise ValueError(f"the graph is {kind}, but directed={parameters['directed']}: leave directed out")
+    means = parameters.get("means")
+    expected = parameters.get("n_arms") if means is None else len(means)
+    if expected not in (None, n):
+        raise ValueError(f"the graph has {n} nodes, but there are {expected} arms")
+    pairs = {(int(edge[0]), int(edge[1])) for edge in graph.edges}
+    return [
+        list(pair) for pair in sorted(pairs if directed else {(min(p), max(p)) for p in pairs}) if pair[0] != pair[1]
+    ]
+
+
+def n_nodes(graph: Any, name: str, nodes: str) -> int:
+    """Number n of the nodes of a graph object, which must be 0..n-1; ``name`` and ``nodes`` are for the message."""
+    n = len(graph.nodes)
+    if set(graph.nodes) != set(range(n)):
+        raise ValueError(
+            f"the nodes of the {name} must be the {nodes} 0..{n - 1}; "
+            "networkx.convert_node_labels_to_integers numbers them"
+        )
+    return n

@@ -29,8 +29,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
-from ._sight import Graph, Sigma, instance
-from ._sight_sources import resolve
+from ._sight import Graph, Sigma, instance, resolve
 
 __all__ = ["GaussianSideObservations"]
 
@@ -51,24 +50,19 @@ def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray
 
 
 @kernel
-def play_round(
-    key: Key,
-    t: int,
-    means: FloatArray,
-    gaps: FloatArray,
-    sd: FloatArray,
-    action: IntArray,
-    noise: FloatArray,
-    observations: FloatArray,
-    reward: FloatArray,
-    regret: FloatArray,
+def draw_observations(
+    key: Key, t: int, means: FloatArray, sd: FloatArray, action: IntArray, noise: FloatArray, observations: FloatArray
 ) -> None:
     """Draw what every lane sees of every arm (K, B); sd (K, K) has a row for each arm that is seen; noise is (2, B)."""
-    n_arms = means.size
-    for k in range(n_arms):
+    for k in range(means.size):
         if k % 2 == 0:
             draw_pair(key, t, k // 2, noise[0], noise[1])
         observe_arm(means[k], sd[k], action, noise[k % 2], observations[k])
+
+
+@kernel
+def pay(observations: FloatArray, gaps: FloatArray, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
+    """The reward of each lane is what it has seen of its own arm."""
     for b in range(action.size):
         a = place(action[b])
         reward[b] = observations[a, b]
@@ -87,7 +81,6 @@ class GaussianSideObservations:
     on the seed of the run or the replication.
 
     Args:
-        streams: Random streams of the batch.
         means: Mean of each arm. Default: drawn uniformly from [0, 1].
         sigma: Noise levels: K lists of K numbers. The row is the arm that is played, the column the arm that is seen.
             Use inf, "inf" or null where nothing is seen, and 0 where there is no noise. Or the name of a CSV or Parquet
@@ -125,15 +118,7 @@ class GaussianSideObservations:
         density: float | None = None,
         draw: int = 0,
     ) -> None:
-        self.means, self.sigma = instance(
-            means=means,
-            sigma=sigma,
-            graph=graph,
-            directed=directed,
-            n_arms=n_arms,
-            density=density,
-            draw=draw,
-        )
+        self.means, self.sigma = instance(means, sigma, graph, directed, n_arms, density, draw)
         n_arms = self.means.size
         self._gaps = self.means.max() - self.means
         self._levels = np.ascontiguousarray(np.where(np.isfinite(self.sigma), self.sigma, -1.0).T)  # row: arm seen
@@ -152,18 +137,8 @@ class GaussianSideObservations:
 
     def step(self, t: int, action: IntArray) -> Feedback:
         out = self._feedback
-        play_round(
-            self._key,
-            t,
-            self.means,
-            self._gaps,
-            self._levels,
-            action,
-            self._noise,
-            self._observations,
-            out.reward,
-            out.regret,
-        )
+        draw_observations(self._key, t, self.means, self._levels, action, self._noise, self._observations)
+        pay(self._observations, self._gaps, action, out.reward, out.regret)
         return out
 
     def best_action(self, t: int) -> IntArray:

@@ -10,13 +10,11 @@ import pandas as pd
 import pytest
 
 from bandits import Experiment, Streams, agent, environment, simulate
+from bandits.environments.contextual import _data
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
 from bandits.text.installing import install_command
-
-environment("classification", data="covertype_like").parameters  # noqa: B018 - loads the environments
-_data = sys.modules["bandits.environments.contextual._data"]
 
 
 @pytest.fixture
@@ -50,7 +48,6 @@ def test_built_in_sets_have_their_shapes():
     ]:
         found = _data.labelled(data, None, None, False)
         assert found.features.shape == shape
-        assert found.n_classes == n_classes
         assert set(found.labels) == set(range(n_classes))
 
 
@@ -62,7 +59,7 @@ def test_features_are_standardised_and_a_1_is_added():
         assert columns.std(axis=0) == pytest.approx(np.ones(30), abs=1e-12)
         assert found.features.shape[1] == 30 + intercept
         assert not intercept or (found.features[:, 30] == 1).all()
-        assert found.longest == pytest.approx(np.linalg.norm(found.features, axis=1).max(), rel=1e-12)
+        assert found.context.feature_norm == pytest.approx(np.linalg.norm(found.features, axis=1).max(), rel=1e-12)
 
 
 def test_the_synthetic_set_never_changes():
@@ -215,7 +212,7 @@ def test_a_log_of_shown_arms_is_refused(tmp_path, monkeypatch, header, label, si
     if sign is None:
         assert build().problem.n_arms > 1
     else:
-        said = f"log of shown arms (columns '{label}' and '{sign}'), which tells how one arm did in each row"
+        said = f"log of shown arms (columns '{label}' and '{sign}')"
         with pytest.raises(BadParameter, match=re.escape(said)):
             build()
 

@@ -1,8 +1,8 @@
 """Populations: the project's reference numbers, bounds, sticky sets, and bad input.
 
-Reference means and their standard errors are those of the project's specification, 2.6 (instance of `collaborative`,
-alpha = 4, beta = 3, regret per learner). Errors are given at T = 64 000 alone, and serve at 27 000, where they are no
-larger. Where the specification has both rounds, twice the replications of the shorter play tell as much in less time.
+Reference means and their standard errors (instance of `collaborative`, alpha = 4, beta = 3, regret per learner) were
+not computed with this package. Errors are known at T = 64 000 alone, and serve at 27 000, where they are no larger.
+Where both rounds have a reference, twice the replications of the shorter play tell as much in less time.
 """
 
 from __future__ import annotations
@@ -136,7 +136,7 @@ def test_the_reference_instance_has_the_means_it_says():
 
 @pytest.mark.parametrize(("where", "leading"), [("24 on 4", 4248.56), ("40 on 8", 6139.22), ("20 on 2", 2261.80)])
 def test_regret_stays_below_the_leading_term_of_the_guarantee(where, leading):
-    """Sum of 4 alpha / gap over sticky arms and best arms, times ln T: the project's specification, 2.6."""
+    """Sum of 4 alpha / gap over sticky arms and best arms, times ln T."""
     n_learners, spec = ENVIRONMENTS[where]
     env = spec.build(Streams(0, 2))
     player = GosineContextUnaware(env.problem, Streams(0, 2))
@@ -279,8 +279,8 @@ BAD = [
     ({"network": "erdos_renyi", "edge_probability": 0.0}, r"edge_probability must lie in \(0, 1\]"),
     ({"network": "erdos_renyi", "edge_probability": 0.01}, "no random graph with edge_probability 0.01"),
     ({"n_learners": 2, "means": [[0.5, 1.5]]}, r"means\[0\]\[1\] = 1.5: the mean of a Bernoulli arm"),
-    ({"n_learners": 2, "means": [[0.5, 0.5], [0.5]]}, r"means\[1\] has 1 entries, expected 2"),
-    ({"n_learners": 2, "means": []}, "means must be M lists"),
+    ({"n_learners": 2, "means": [[0.5, 0.5], [0.5]]}, r"means\[1\] has 1 numbers, expected 2"),
+    ({"n_learners": 2, "means": []}, "means is empty: .* for each bandit"),
     ({"n_learners": 2, "means": [[0.5]], "n_arms": 3}, "n_arms is 3 but means says 1"),
     ({"n_bandits": 5, "n_arms": 3}, r"n_arms \(3\) must be at least n_bandits \(5\)"),
     ({"loss": 1.5}, r"loss must lie in \[0, 1\]"),

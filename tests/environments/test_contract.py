@@ -7,79 +7,34 @@ from __future__ import annotations
 
 import inspect
 import math
-import pickle
-from itertools import permutations
 
 import numpy as np
 import pytest
+from environment_examples import (
+    EXAMPLES,
+    HORIZON,
+    KNOWN,
+    SIZE,
+    any_actions,
+    build,
+    choices,
+    collide,
+    every_environment,
+    every_example,
+    play,
+    shape_of,
+)
 
-from bandits import Bound, Context, Problem, Streams, agent, environment
+from bandits import Bound, Context, Problem
 from bandits.errors import BadParameter
-from bandits.registry import Entry, entries, lookup
-from bandits.simulation.experiment import Cell
-from bandits.simulation.job import SimulationJob
+from bandits.registry import Entry
 from bandits.simulation.specs import Spec
-
-HORIZON, SIZE, SEED = 50, 9, 5
-
-ENTRIES = [entry for entry in entries("environment") if entry.origin.startswith("bandits.")]
-EXAMPLES = [environment(e.name, **parameters) for e in ENTRIES for parameters in getattr(e.target, "examples", ())]
-
-every_environment = pytest.mark.parametrize("entry", ENTRIES, ids=lambda entry: entry.name)
-KNOWN = [spec for spec in EXAMPLES if not getattr(lookup("environment", spec.name).target, "regret_unknown", False)]
-
-every_example = pytest.mark.parametrize("spec", EXAMPLES, ids=lambda spec: spec.label)
-
-
-def build(spec: Spec, size: int = SIZE, first: int = 0, seed: int = SEED):
-    env = spec.build(Streams(seed, size, first))
-    if hasattr(env, "begin"):
-        env.begin(HORIZON)
-    return env
-
-
-def shape_of(env, size: int = SIZE) -> tuple[int, ...]:
-    """Of actions and rewards: (B,), or (N, B) in a population."""
-    n_learners = env.problem.n_learners
-    return (size,) if n_learners is None else (n_learners, size)
-
-
-def any_actions(env, rounds: int = HORIZON, size: int = SIZE, seed: int = 0):
-    """An arm for each round and replication (and learner), int64 (rounds, size) or (rounds, N, size); or a list."""
-    if env.problem.n_places is not None:
-        values = np.random.default_rng(seed).random((rounds, env.problem.n_arms, size))
-        return np.array([env.problem.best_list(each) for each in values])
-    return np.random.default_rng(seed).integers(env.problem.n_arms, size=(rounds, *shape_of(env, size)))
-
-
-def choices(env, size: int = SIZE):
-    """Every action there is, the same in each replication (and for each learner)."""
-    problem = env.problem
-    if problem.n_places is None:
-        return [np.full(shape_of(env, size), arm) for arm in range(problem.n_arms)]
-    lists = permutations(range(problem.n_arms), problem.n_places) if problem.lists is None else problem.lists
-    return [np.repeat(np.array(one)[:, None], size, axis=1) for one in lists]
-
-
-def play(env, actions, first_round: int = 1):
-    """Rewards and regrets, float64 (2, rounds, size)."""
-    rows = []
-    for t, action in enumerate(actions, start=first_round):
-        env.observe(t)
-        feedback = env.step(t, np.ascontiguousarray(action))
-        rows.append((feedback.reward.copy(), feedback.regret.copy()))
-    return np.array(rows).swapaxes(0, 1)
 
 
 def pays_its_mean(spec: Spec) -> bool:
     """Whether the best mean minus the mean of an arm is its regret: not of states that change, nor of preferences."""
     problem = build(spec).problem
     return problem.episode is None and problem.feedback == "reward"
-
-
-def collide(problem: Problem) -> bool:
-    """Learners who cannot talk are players who get nothing where they meet."""
-    return problem.n_learners is not None and problem.network is None
 
 
 def has_plan(spec: Spec) -> bool:
@@ -324,86 +279,3 @@ def test_its_bound_if_it_has_one_is_a_curve_that_starts_at_0_and_never_falls(spe
     assert np.isfinite(values).all()
     assert (values[0] == 0).all()
     assert (np.diff(values, axis=0) >= 0).all()
-
-
-# --- the same bits
-
-
-@every_example
-def test_the_same_seed_gives_the_same_bytes_and_another_seed_others(spec: Spec):
-    actions = any_actions(build(spec))
-    a, b, other = (play(build(spec, seed=seed), actions) for seed in (SEED, SEED, SEED + 2**32))
-    assert a.tobytes() == b.tobytes()
-    assert a.tobytes() != other.tobytes()
-
-
-@every_example
-@pytest.mark.parametrize(("first", "size"), [(0, 2), (1, 3), (7, 2), (3, 6)])
-def test_any_window_of_replications_gives_the_same_bits(spec: Spec, first: int, size: int):
-    actions = any_actions(build(spec))
-    window = np.s_[..., first : first + size]
-    whole, part = play(build(spec), actions), play(build(spec, size, first), actions[window])
-    assert part.tobytes() == np.ascontiguousarray(whole[window]).tobytes()
-
-
-@every_example
-def test_replications_are_not_copies_of_each_other(spec: Spec):
-    env = build(spec)
-    actions = any_actions(env, 4 * HORIZON)
-    same = np.repeat(actions[..., :1], SIZE, axis=-1) if collide(env.problem) else np.zeros_like(actions)
-    changes = env.problem.episode or env.problem.absent  # what an arm brings depends on what was played
-    reward, _ = play(env, actions if changes else same)
-    assert len({column.tobytes() for column in reward.T.copy()}) == SIZE
-
-
-@every_example
-def test_a_job_does_not_depend_on_its_batches(spec: Spec):
-    problem = build(spec).problem
-    special = {problem.feedback == "label": "leverage_sampling", problem.box is not None: "random_search"}
-    player = agent(special.get(True, "uniform" if problem.n_learners is None else "isolated_ucb"))
-    cell = Cell(spec, player, SEED, tuple(range(1, HORIZON + 1)), 20, ("pulls",))
-    whole = SimulationJob(cell, 20).run(0, 20).combine_chunks()
-    for batch, first, count in ((1, 0, 2), (1, 19, 1), (2, 13, 5), (7, 0, 20), (None, 0, 20)):
-        same = whole.slice(first * HORIZON, count * HORIZON).combine_chunks()
-        assert SimulationJob(cell, batch).run(first, count).combine_chunks().equals(same), f"batches of {batch}"
-
-
-@every_example
-def test_what_one_replication_plays_changes_nothing_in_another(spec: Spec):
-    n_arms = build(spec).problem.n_arms
-    actions = any_actions(build(spec))
-    changed = actions.copy()
-    changed[..., 4] = (actions[..., 4] + 1) % n_arms
-    before, after = play(build(spec), actions), play(build(spec), changed)
-    others = np.arange(SIZE) != 4
-    assert np.array_equal(before[..., others], after[..., others], equal_nan=True)
-    assert n_arms == 1 or (before[1, ..., 4] != after[1, ..., 4]).any()
-
-
-@every_example
-def test_it_survives_pickling_in_the_middle_of_a_run(spec: Spec):
-    env = build(spec)
-    actions = any_actions(env)
-    play(env, actions[:17])
-    copy = pickle.loads(pickle.dumps(env))
-    rest, same = play(env, actions[17:], 18), play(copy, actions[17:], 18)
-    assert rest.tobytes() == same.tobytes()
-    assert rest.tobytes() == np.ascontiguousarray(play(build(spec), actions)[:, 17:]).tobytes()
-
-
-@every_example
-def test_step_leaves_the_action_as_it_was(spec: Spec):
-    env = build(spec)
-    for t, action in enumerate(any_actions(env), start=1):
-        before = action.copy()
-        env.observe(t)
-        env.step(t, action)
-        assert (action == before).all()
-
-
-@every_example
-def test_it_leaves_global_randomness_alone(spec: Spec):
-    before = np.random.get_state()[1].copy()
-    env = build(spec)
-    play(env, any_actions(env))
-    assert (np.random.get_state()[1] == before).all()

@@ -33,7 +33,7 @@ def test_who_looks_next_to_errors_finds_far_more():
     assert near > 2.5 * uniform
 
 
-def test_of_a_table_the_labelling_are_played():
+def test_of_a_table_the_checked_rows_are_played():
     table = pd.DataFrame({"x": range(40), "right": [1, 0, None, 1] * 10})
     env = environment("failures", data=table, right="right").build(Streams(0, 2))
     assert env.problem.arm_values.shape == (30, 1)

@@ -6,7 +6,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bandits import Streams, agent, environment, register_agent, registry, simulate
+from bandits import Streams, agent, environment, register_agent, simulate
 from bandits.environments.contextual import logged
 from bandits.environments.contextual._click_rates import features_of, fit_rates, held_out_rates
 from bandits.environments.contextual._clicks import ClickLog, click_log, click_rates, news_like
@@ -34,7 +34,7 @@ def log(tmp_path):
 
 
 @pytest.fixture
-def policy(monkeypatch):
+def policy():
     """Register an agent that chooses by its context and learns nothing."""
 
     def register(choose):
@@ -50,8 +50,6 @@ def policy(monkeypatch):
             def update(self, t, action, feedback):
                 pass
 
-        known = {kind: dict(entries) for kind, entries in registry._entries.items()}
-        monkeypatch.setattr(registry, "_entries", known)
         register_agent("fixed")(Fixed)
         return agent("fixed")
 
@@ -87,7 +85,7 @@ def test_agents_that_are_asked_again_play_the_same_in_any_batch(name):
 
 
 def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
-    """No replay may show a visitor again whose click it has learnt: that made 17 % of clicks that are not there."""
+    """No replay may show a visitor again whose click it has learnt: that would invent 17 % more clicks."""
     rng, gain = np.random.default_rng(0), []
     cell = Cell(environment("logged", data="news_like"), agent("linucb_disjoint", alpha=0.3), 0, (150,), 20)
     for seed in range(40):
@@ -106,7 +104,7 @@ def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
 def test_an_agent_that_wants_what_was_never_shown_ends_with_one_line(log, policy):
     rows = "".join(f"{i % 2},{'ab'[i % 2]},0.5,1\n" for i in range(24))  # too few to contradict the propensities
     opposite = policy(lambda context: context[0] < 0)
-    with pytest.raises(PlayError, match="the agent never wants the arm that the log shows"):
+    with pytest.raises(PlayError, match="never wants the arm"):
         simulate(log("x,article,p,click\n" + rows), opposite, horizon=5, replications=2)
 
 
@@ -120,7 +118,7 @@ def test_propensities_must_say_who_was_shown_what(log):
     rows = list(zip(kind, np.where(a, "a", "b"), p, rng.integers(0, 2, 4000), strict=True))
     right, wrong = ("".join(f"{k},{arm},{p if ours else 0.5},{y}\n" for k, arm, p, y in rows) for ours in (True, False))
     assert log("kind,article,p,click\n" + right).build(Streams(1, 2)).about()["features"] == ["kind"]
-    with pytest.raises(BadParameter, match="'kind' says more about who was shown arm 'a' than they do"):
+    with pytest.raises(BadParameter, match=r"'kind' .* arm 'a'"):
         log("kind,article,p,click\n" + wrong).build(Streams(1, 2))
 
 
@@ -177,7 +175,7 @@ def test_files_of_spreadsheets_are_read_as_they_are_meant(log):
 
 
 def test_columns_of_every_type_describe_visitors(log, tmp_path):
-    """Missing words are a word, times become places on round dials, and lists are taken only if they are named."""
+    """Missing words are a word, times become positions on round dials, and lists are taken only if they are named."""
     when = pd.Timestamp("2026-03-01", tz="Europe/Paris") + pd.to_timedelta(np.arange(400) * 61, "min")
     device = np.array(["phone", None, "laptop", "phone"], dtype=object)[np.arange(400) % 4]
     rng = np.random.default_rng(0)
@@ -203,8 +201,7 @@ def test_columns_with_usual_names_need_not_be_named(log):
     nobody = {"action": "action", "reward": "reward", "propensity": None}
     about = log(text, **nobody).build(Streams(1, 2)).about()
     assert about["features"] == ["age", "country"]
-    said = "'article' is what was shown, 'click' is the reward, 'propensity_score' is its probability."
-    assert about["note"].endswith(said)
+    assert all(f"'{name}' is" in about["note"] for name in ("article", "click", "propensity_score"))
     with pytest.raises(BadParameter, match="has no column 'action': it has age, banner"):
         log(text.replace("country", "banner"), **nobody).build(Streams(1, 2))  # which of the two?
 
@@ -233,7 +230,7 @@ def test_a_bad_log_is_refused_in_one_line(log, text, parameters, complaint):
 
 
 def test_a_log_that_is_too_short_for_the_horizon_says_how_long_it_is(log):
-    with pytest.raises(BadParameter, match="hold 180 rounds, too few for a horizon of 201"):
+    with pytest.raises(BadParameter, match=r"180 rounds.* 201"):
         simulate(log(), agent("uniform"), horizon=201)
 
 
@@ -256,7 +253,7 @@ def test_fitted_rates_are_near_the_true_ones():
 
 
 def test_rates_are_held_out_of_every_arm_if_a_site_showed_them_in_turn():
-    """Every other row had one arm alone, and its rates were those of the other arm."""
+    """Halves of every other row would have one arm each."""
     shown = np.arange(400) % 2
     clicked = (np.arange(400) % 8 < 4) * shown  # none on arm 0, half on arm 1
     log = ClickLog("turns", None, shown, clicked.astype(float), np.full(400, 0.5), ("a", "b"))

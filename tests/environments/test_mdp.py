@@ -78,10 +78,10 @@ def test_what_describes_no_process_is_refused(parameters, said):
 
 @pytest.mark.parametrize(("seed", "shuffled"), [(1, False), (1, True), (2, True)])
 def test_the_best_plan_of_the_deep_sea_goes_right_in_each_row(seed, shuffled):
-    """It earns 0.99 in bsuite; here every plan gets 0.01 more."""
+    """It earns 1. A first step to the left loses that, and earns 0.01 / 6 in each of six rounds."""
     sea = DeepSea(Streams(seed, 3), size=6, shuffled=shuffled)
-    values = best_values(np.diff(sea._reached, axis=2, prepend=0.0), sea._means, 6)
-    assert values[0, 0].max() == pytest.approx(0.99 + 0.01, rel=1e-12)
+    sea.observe(1)
+    assert sea.step(1, 1 - sea.best_action(1)).regret == pytest.approx(1 - 0.01, rel=1e-12)
     for t in range(1, 7):
         seen = sea.observe(t).argmax(axis=0)
         assert (seen == 7 * (t - 1)).all(), "down the diagonal"

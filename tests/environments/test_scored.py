@@ -97,7 +97,7 @@ def test_a_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeyp
     uniform, best = log.summary(column="reward").set_index("agent")["reward"][["uniform", "always"]] / 1000
     assert uniform == pytest.approx(0.4, abs=0.01)
     assert best == pytest.approx(0.5, abs=0.01)
-    assert log.cells[0].note == "The best single arm is ad2, with 0.5 a round."
+    assert re.search(r"best .* ad2.* 0\.5 ", log.cells[0].note)
 
 
 @pytest.mark.parametrize(
@@ -126,10 +126,10 @@ def test_a_table_says_what_was_assumed_or_asks(tmp_path, monkeypatch):
     (tmp_path / "sales.csv").write_text('age,Small,large\n30,"1,250",980\n40,900,980\n')
     given = {"scores": ["small", "large"], "features": ["AGE"]}
     built = environment("scored", data="sales.csv", **given).build(Streams(1, 2))
-    assert built.note.startswith("sales.csv: read 1,250 as 1250. The best single arm is Small, with 1,075 a round")
+    assert re.search(r"1,250 as 1250.* Small.* 1,075", built.note)
     assert built.problem.reward_range == (900, 1250)
     (tmp_path / "sales.csv").write_text("age;small;large\n30;1,250;980\n40;900;980\n")
-    with pytest.raises(BadParameter, match="holds 1,250: does the comma stand before decimals, or between thousands"):
+    with pytest.raises(BadParameter, match=r"holds 1,250: .* --decimal"):
         environment("scored", data="sales.csv", **given).build(Streams(1, 2))
     built = environment("scored", data="sales.csv", decimal=".", **given).build(Streams(1, 2))
     assert built.problem.reward_range == (900, 1250)

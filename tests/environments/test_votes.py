@@ -8,7 +8,7 @@ import pytest
 from scipy.optimize import minimize
 
 from bandits import Streams, environment
-from bandits.environments.dueling._battles import bradley_terry, votes
+from bandits.environments.dueling._votes import bradley_terry
 
 FIRST, SECOND = np.random.default_rng(0).integers(0, 4, (2, 300))
 FIRST, SECOND = FIRST[FIRST != SECOND], SECOND[FIRST != SECOND]
@@ -40,13 +40,10 @@ def table(**columns):
     ],
 )
 def test_votes_are_read_as_people_write_them(columns):
-    spec = environment("duels", data=table(**columns))
-    found = votes(spec.given["data"], spec.given["digest"])
-    assert found.options == ["x", "y", "z"]
-    assert found.ratings[0] == found.ratings[2] > found.ratings[1]
-    env = spec.build(Streams(seed=0, size=2))
+    env = environment("duels", data=table(**columns)).build(Streams(seed=0, size=2))
+    assert env.wins[0, 2] == 0.5 < env.wins[0, 1], "x is as good as z, and better than y"
     assert env.problem.n_options == 3
-    assert "0 x" in env.note
+    assert all(option in env.note for option in ("0 x", "1 y", "2 z"))
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
@@ -15,35 +14,16 @@ from bandits.tables.files import read_table
 from bandits.tables.table import Table
 from bandits.text.wording import one_line
 
-__all__ = ["Votes", "bradley_terry", "votes"]
+__all__ = ["bradley_terry", "ratings_of_votes"]
 
 PAIRS = (("model_a", "model_b"), ("option_a", "option_b"), ("left", "right"), ("a", "b"), ("first", "second"))
 WINNERS = ("winner", "preferred", "choice", "vote")
 EVEN = ("tie", "both", "draw", "equal", "neither", "none")
 
 
-@dataclass(frozen=True, eq=False)
-class Votes:
-    """What a table says of its options.
-
-    Attributes:
-        options: Their names, in alphabetical order.
-        ratings: Elo rating of each; the mean is 1000.
-        note: Who they are, and what was assumed while reading.
-    """
-
-    options: list[str]
-    ratings: list[float]
-    note: str
-
-
 @lru_cache(maxsize=4)
-def votes(data: Any, digest: str | None) -> Votes:
-    """Read a table with columns such as ``model_a, model_b, winner``.
-
-    Raises:
-        ValueError: One line that says what is wrong with it.
-    """
+def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
+    """Ratings of the options in alphabetical order, and a note that names them, from ``model_a, model_b, winner``."""
     table = read_table(data, digest)
     if table.frame.empty:
         raise ValueError(f"{table.name} has no votes")
@@ -54,7 +34,7 @@ def votes(data: Any, digest: str | None) -> Votes:
             f"{table.name}: name the columns of the two options model_a and model_b, and the one that says who was "
             f"preferred winner; it has {', '.join(map(str, table.frame.columns[:10]))}"
         )
-    shown = [table.frame[names[one]].astype(str).to_numpy() for one in pair]
+    shown = [table.frame[names[side]].astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
     first, second = codes.reshape(2, -1)
     ratings = bradley_terry(first, second, _share(table, pair, shown, names), len(options))
@@ -62,7 +42,7 @@ def votes(data: Any, digest: str | None) -> Votes:
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
     )
     note = f"Elo ratings from {len(first):,} votes: {listed}."
-    return Votes(options.tolist(), ratings, " ".join(filter(None, (table.note, note))))
+    return ratings, " ".join(filter(None, (table.note, note)))
 
 
 def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_options: int) -> list[float]:
@@ -86,34 +66,34 @@ def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_option
         strength = (won + 0.5) / ((met / (strength[:, None] + strength)).sum(axis=1) + 1.0 / (strength + 1.0))
         if np.abs(strength / before - 1.0).max() < 1e-9:
             break
-    elo = np.array([400.0 / log(10.0) * log(float(one)) for one in strength])
+    elo = np.array([400.0 / log(10.0) * log(float(value)) for value in strength])
     rounded: list[float] = np.round(1000.0 + elo - elo.mean(), 1).tolist()
     return rounded
 
 
 def _share(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
     """1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
-    apart = [f"winner_{one}" for one in pair]
+    apart = [f"winner_{name}" for name in pair]
     if set(apart) <= names.keys():  # a column of 0 and 1 for each
-        first, second = (table.numbers(names[one], "votes") for one in apart)
+        first, second = (table.numbers(names[name], "votes") for name in apart)
         return (1.0 + first - second) / 2.0
-    column = next((names[one] for one in WINNERS if one in names), None)
+    column = next((names[name] for name in WINNERS if name in names), None)
     if column is None:
         raise ValueError(f"{table.name}: name the column that says who was preferred winner")
-    said = [str(one).strip() for one in table.frame[column]]
+    words = [str(cell).strip() for cell in table.frame[column]]
     sides = [{pair[0], "a", "left", "1", "first"}, {pair[1], "b", "right", "2", "second"}]
-    found = []
-    for row, (word, left, right) in enumerate(zip(said, *shown, strict=True)):
+    shares = []
+    for row, (word, left, right) in enumerate(zip(words, *shown, strict=True)):
         low = word.casefold()
         if word in (left, right) and left != right:
-            found.append(1.0 if word == left else 0.0)
+            shares.append(1.0 if word == left else 0.0)
         elif low in sides[0] | sides[1]:
-            found.append(1.0 if low in sides[0] else 0.0)
+            shares.append(1.0 if low in sides[0] else 0.0)
         elif any(even in low for even in EVEN):
-            found.append(0.5)
+            shares.append(0.5)
         else:
             raise ValueError(
                 f"{table.name}: column '{column}', row {row + 1} is '{one_line(word)}', expected {pair[0]}, "
                 f"{pair[1]}, the name of one of the two, or tie"
             )
-    return np.array(found)
+    return np.array(shares)

@@ -1,0 +1,89 @@
+"""A log of clicks, read in a random order by each replication: see `logged`."""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy import float64, int64, uint64
+
+from bandits.numerics.kernels import kernel
+from bandits.numerics.philox import UNIFORM_SERIES, UNIFORM_TABLE, Key, block, nth_of_all, unit
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, IntArray
+
+from ._clicks import ClickLog
+
+__all__ = ["Replay"]
+
+HALVES = 64  # one for each bit of a random word
+
+
+@kernel
+def next_rows(
+    key: Key, rows: IntArray, chance: FloatArray, shown: IntArray, action: IntArray, skip: bool, read: IntArray,
+    row: IntArray,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Take another row where the present one does not show the action; with ``skip`` until one does.
+
+    The n-th row of a replication is the same whatever the agent does. Returns how many rows were taken.
+
+    Args:
+        key: Random numbers.
+        rows: Rows of the log, (n,).
+        chance: How likely each is taken, (n,).
+        shown: Arm in each row of the log.
+        action: What the agents want, (B,).
+        skip: Whether to go on until a row shows it.
+        read: How many of ``rows`` each replication has read, (B,).
+        row: The present row of each, (B,).
+    """
+    n_taken = 0
+    for b in range(action.size):
+        while shown[row[b]] != action[b]:
+            taken = False
+            while not taken:
+                i = nth_of_all(key, b, read[b] % rows.size, rows.size)
+                word, _ = block(key, b, read[b], 0, UNIFORM_SERIES, 0)
+                taken = unit(word) < chance[i]
+                row[b] = rows[i]
+                read[b] += 1
+            n_taken += 1
+            if not skip:
+                break
+    return n_taken
+
+
+@kernel
+def score_halves(key: Key, row: IntArray, reward: FloatArray, total: FloatArray, rounds: FloatArray) -> None:
+    """Add a round to the halves of the log that contain its row: total and rounds are (64, B)."""
+    for b in range(row.size):
+        word, _ = block(key, row[b], 0, 0, UNIFORM_TABLE, 0)
+        for m in range(total.shape[0]):
+            inside = float64(int64((word >> uint64(m)) & uint64(1)))
+            total[m, b] += inside * reward[b]
+            rounds[m, b] += inside
+
+
+class Replay:
+    """How far each replication of a batch has read a log.
+
+    Attributes:
+        row: The row that each has before it, (B,).
+        half_total: Sum of its rewards on each of 64 random halves of the log, (64, B).
+        half_rounds: Number of the rounds in these sums, (64, B).
+    """
+
+    def __init__(self, log: ClickLog, streams: Streams) -> None:
+        self._log, self._key = log, streams.context.key
+        self._half_key = streams.instance.key._replace(first=np.uint64(0))  # the same halves in every batch
+        self._no_arm = np.full(streams.size, -1)
+        self._read, self.row = np.zeros((2, streams.size), dtype=np.int64)
+        self.half_total, self.half_rounds = np.zeros((2, HALVES, streams.size))
+
+    def advance(self, action: IntArray | None = None, skip: bool = False) -> int:
+        """Take the next row in every lane, or where the present one does not show ``action``: see `next_rows`."""
+        wanted = self._no_arm if action is None else action
+        return next_rows(self._key, *self._log.copies, self._log.action, wanted, skip, self._read, self.row)
+
+    def score(self, reward: FloatArray) -> None:
+        """Add the rewards (B,) of the present rows to the halves that contain them."""
+        score_halves(self._half_key, self.row, reward, self.half_total, self.half_rounds)

@@ -1,0 +1,53 @@
+"""What environments share whose rounds are the rows of a table."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import kernel
+from bandits.numerics.streams import Streams
+from bandits.protocol import Context, FloatArray, IntArray
+
+__all__ = ["DrawnRows", "context_of", "show_rows"]
+
+
+@kernel
+def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
+    """Features (n, d) of each lane's row into context (d, B)."""
+    for b in range(row.size):
+        for i in range(features.shape[1]):
+            context[i, b] = features[row[b], i]
+
+
+def context_of(features: FloatArray) -> Context:
+    """What agents may know of the rows that they will see, (n, d)."""
+    longest = float(np.sqrt((features**2).sum(axis=1).max()))
+    return Context(
+        n_features=features.shape[1],
+        per_arm=False,
+        feature_norm=float(np.ceil(longest * 1e6) / 1e6),
+        feature_range=(float(features.min()), float(features.max())),
+    )
+
+
+class DrawnRows:
+    """Each round draws one of n rows, uniformly and with replacement, and shows its features (n, d), if there are any.
+
+    Attributes:
+        row: The row of each lane in the round that was observed last, (B,).
+    """
+
+    def __init__(self, streams: Streams, n_rows: int, features: FloatArray | None) -> None:
+        self._stream, self._n_rows, self._features = streams.context, n_rows, features
+        self._context = np.empty((0 if features is None else features.shape[1], streams.size))
+        self.row = np.zeros(streams.size, dtype=np.int64)
+
+    def observe(self, t: int) -> FloatArray | None:
+        self.row = self._stream.integers(t, self._n_rows)
+        if self._features is None:
+            return None
+        show_rows(self._features, self.row, self._context)
+        return self._context
+
+    def bound(self) -> None:
+        """None is known."""

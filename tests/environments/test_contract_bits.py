@@ -1,0 +1,103 @@
+"""Every registered environment gives the same bits in any batch, and its replications leave each other alone."""
+
+from __future__ import annotations
+
+import pickle
+
+import numpy as np
+import pytest
+from environment_examples import (
+    HORIZON,
+    SEED,
+    SIZE,
+    any_actions,
+    build,
+    collide,
+    every_example,
+    play,
+)
+
+from bandits import agent
+from bandits.simulation.experiment import Cell
+from bandits.simulation.job import SimulationJob
+from bandits.simulation.specs import Spec
+
+
+@every_example
+def test_the_same_seed_gives_the_same_bytes_and_another_seed_others(spec: Spec):
+    actions = any_actions(build(spec))
+    a, b, other = (play(build(spec, seed=seed), actions) for seed in (SEED, SEED, SEED + 2**32))
+    assert a.tobytes() == b.tobytes()
+    assert a.tobytes() != other.tobytes()
+
+
+@every_example
+@pytest.mark.parametrize(("first", "size"), [(0, 2), (1, 3), (7, 2), (3, 6)])
+def test_any_window_of_replications_gives_the_same_bits(spec: Spec, first: int, size: int):
+    actions = any_actions(build(spec))
+    window = np.s_[..., first : first + size]
+    whole, part = play(build(spec), actions), play(build(spec, size, first), actions[window])
+    assert part.tobytes() == np.ascontiguousarray(whole[window]).tobytes()
+
+
+@every_example
+def test_replications_are_not_copies_of_each_other(spec: Spec):
+    env = build(spec)
+    actions = any_actions(env, 4 * HORIZON)
+    same = np.repeat(actions[..., :1], SIZE, axis=-1) if collide(env.problem) else np.zeros_like(actions)
+    changes = env.problem.episode or env.problem.absent  # what an arm brings depends on what was played
+    reward, _ = play(env, actions if changes else same)
+    assert len({column.tobytes() for column in reward.T.copy()}) == SIZE
+
+
+@every_example
+def test_a_job_does_not_depend_on_its_batches(spec: Spec):
+    problem = build(spec).problem
+    special = {problem.feedback == "label": "leverage_sampling", problem.box is not None: "random_search"}
+    player = agent(special.get(True, "uniform" if problem.n_learners is None else "isolated_ucb"))
+    cell = Cell(spec, player, SEED, tuple(range(1, HORIZON + 1)), 20, ("pulls",))
+    whole = SimulationJob(cell, 20).run(0, 20).combine_chunks()
+    for batch, first, count in ((1, 0, 2), (1, 19, 1), (2, 13, 5), (7, 0, 20), (None, 0, 20)):
+        same = whole.slice(first * HORIZON, count * HORIZON).combine_chunks()
+        assert SimulationJob(cell, batch).run(first, count).combine_chunks().equals(same), f"batches of {batch}"
+
+
+@every_example
+def test_what_one_replication_plays_changes_nothing_in_another(spec: Spec):
+    n_arms = build(spec).problem.n_arms
+    actions = any_actions(build(spec))
+    changed = actions.copy()
+    changed[..., 4] = (actions[..., 4] + 1) % n_arms
+    before, after = play(build(spec), actions), play(build(spec), changed)
+    others = np.arange(SIZE) != 4
+    assert np.array_equal(before[..., others], after[..., others], equal_nan=True)
+    assert n_arms == 1 or (before[1, ..., 4] != after[1, ..., 4]).any()
+
+
+@every_example
+def test_it_survives_pickling_in_the_middle_of_a_run(spec: Spec):
+    env = build(spec)
+    actions = any_actions(env)
+    play(env, actions[:17])
+    copy = pickle.loads(pickle.dumps(env))
+    rest, same = play(env, actions[17:], 18), play(copy, actions[17:], 18)
+    assert rest.tobytes() == same.tobytes()
+    assert rest.tobytes() == np.ascontiguousarray(play(build(spec), actions)[:, 17:]).tobytes()
+
+
+@every_example
+def test_step_leaves_the_action_as_it_was(spec: Spec):
+    env = build(spec)
+    for t, action in enumerate(any_actions(env), start=1):
+        before = action.copy()
+        env.observe(t)
+        env.step(t, action)
+        assert (action == before).all()
+
+
+@every_example
+def test_it_leaves_global_randomness_alone(spec: Spec):
+    before = np.random.get_state()[1].copy()
+    env = build(spec)
+    play(env, any_actions(env))
+    assert (np.random.get_state()[1] == before).all()
