@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from ..errors import BadParameter, UnsupportedProblem
 from ..protocol import Problem
+from ..simulation.loop import MIN_LANES
 from .knowledge import is_array, is_plain, put, take
 
 __all__ = ["Absence", "with_more_arms", "with_room"]
@@ -22,14 +23,13 @@ class Absence:
     Args:
         problem: What is played.
         build: Builds an agent that knows nothing yet, for another problem.
-        lanes: Replications of an agent.
 
     Raises:
         UnsupportedProblem: The agent cannot leave out arms.
     """
 
-    def __init__(self, problem: Problem, build: Callable[[Problem], Any], lanes: int) -> None:
-        self._away = np.zeros((problem.n_arms, lanes), dtype=np.bool_)
+    def __init__(self, problem: Problem, build: Callable[[Problem], Any]) -> None:
+        self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
         self._twin = build(dataclasses.replace(problem, absent=lambda t: self._away))
 
     def choose(self, agent: Any, t: int, context: Any, absent: Iterable[int]) -> Any:
@@ -44,7 +44,7 @@ class Absence:
         self._away[:] = False
         self._away[listed] = True
         known = take(agent).items()  # not its switches, which say whether arms can be away
-        put({place: value for place, value in known if _is_state(value)}, self._twin)
+        put({path: value for path, value in known if _is_state(value)}, self._twin)
         action = self._twin.act(t, context)
         if np.isin(action, listed).any():
             raise BadParameter(f"absent leaves too few arms for a list, got {[*absent]}")
@@ -79,16 +79,16 @@ def with_room(known: Mapping[str, Any], there: Mapping[str, Any]) -> dict[str, N
     Raises:
         UnsupportedProblem: One of them has another shape altogether.
     """
-    found = {}
-    for place, value in known.items():
-        new = there.get(place)
+    grown = {}
+    for path, value in known.items():
+        new = there.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
-            raise UnsupportedProblem(f"cannot take new arms: its '{place}' has no room for them. Teach a new policy")
-        found[place] = new.copy()
-        found[place][tuple(map(slice, value.shape))] = value
-    return found
+            raise UnsupportedProblem(f"cannot take new arms: its '{path}' has no room for them. Teach a new policy")
+        grown[path] = new.copy()
+        grown[path][tuple(map(slice, value.shape))] = value
+    return grown
 
 
 def _is_state(value: Any) -> bool:

@@ -38,7 +38,7 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
     """
     text = json.dumps({"format": FORMAT, **facts})
     members: dict[str, Any] = {_FACTS: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
-    members[_CHECKSUM] = _digest(members)
+    members[_CHECKSUM] = _checksum(members)
     data = io.BytesIO()
     np.savez(data, **members)
     try:
@@ -69,7 +69,7 @@ def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArra
     checksum = arrays.pop(_CHECKSUM, None)
     if not damaged and (checksum is None or _FACTS not in arrays):
         raise PolicyFileError(f"{path} holds arrays, but no policy: those are written by Policy.save")
-    if damaged or not np.array_equal(checksum, _digest(arrays)):
+    if damaged or not np.array_equal(checksum, _checksum(arrays)):
         raise PolicyFileError(f"{path} is not what was saved, it was damaged or changed: save it again")
     facts = json.loads(arrays.pop(_FACTS).tobytes())
     if facts["format"] != FORMAT:
@@ -83,10 +83,10 @@ _UNREADABLE = (
 )  # fmt: skip  # what damaged archives may raise
 
 
-def _digest(arrays: Arrays) -> NDArray[np.uint8]:
+def _checksum(arrays: Arrays) -> NDArray[np.uint8]:
     """Checksum over names, types, shapes and numbers."""
-    found = hashlib.sha256()
+    checksum = hashlib.sha256()
     for name, array in sorted(arrays.items()):
-        found.update(f"{name} {array.dtype.str} {array.shape}\n".encode())
-        found.update(np.ascontiguousarray(array).tobytes())
-    return np.frombuffer(found.digest(), dtype=np.uint8)
+        checksum.update(f"{name} {array.dtype.str} {array.shape}\n".encode())
+        checksum.update(np.ascontiguousarray(array).tobytes())
+    return np.frombuffer(checksum.digest(), dtype=np.uint8)

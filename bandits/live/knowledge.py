@@ -1,8 +1,8 @@
 """What an agent knows, taken out of it, and put into another one that was constructed alike.
 
-It is a dictionary from places in the agent, such as "models/theta", to what lies there. Arrays, numbers and texts can
+It is a dictionary from paths in the agent, such as "models/theta", to what lies there. Arrays, numbers and texts can
 be moved. Anything else, such as a generator of random numbers, must be as it is in a new agent. The engine's own random
-numbers need no place: they are a function of seed, replication and round.
+numbers need not be moved: they are a function of seed, replication and round.
 
 Agents of the package keep what they know in attributes without a leading underscore. These names are a promise, because
 saved policies use them. All else is scratch, or can be computed again. Agents of others may keep it anywhere.
@@ -28,34 +28,34 @@ FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}} 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
     """Everything that an agent keeps, or only what has a public name. Arrays are its own, not copies."""
-    places = {place: leaf.value for place, leaf in _places(agent).items()}
-    return {place: value for place, value in places.items() if "/_" not in f"/{place}"} if public else places
+    known = {path: leaf.value for path, leaf in _leaves(agent).items()}
+    return {path: value for path, value in known.items() if "/_" not in f"/{path}"} if public else known
 
 
 def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
-    """What a file says of the places that are there, which may have had other names when it was written.
+    """What a file says of the paths that are there, which may have had other names when it was written.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
     known = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
     known |= {name: value for name, value in saved.items() if "/_" not in f"/{name}"}
-    former = {place: "/".join(FORMER_NAMES.get(name, name) for name in place.split("/")) for place in there}
-    return {place: known[name] for place, old in former.items() for name in (old, place) if name in known}
+    former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in there}
+    return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
 
 
 def put(known: Mapping[str, Any], agent: Agent) -> None:
-    """Let an agent know what another one does, as far as there is a place for it.
+    """Let an agent know what another one does, as far as it has these paths.
 
-    Places are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
+    Paths are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
     the agent.
     """
-    places = _places(agent)
-    holders = {"": agent} | {place.rpartition("/")[0]: leaf.holder for place, leaf in places.items()}
-    for place, value in known.items():
-        leaf = places.get(place)
+    by_path = _leaves(agent)
+    holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}
+    for path, value in known.items():
+        leaf = by_path.get(path)
         if leaf is None:
-            within, _, name = place.rpartition("/")
-            leaf = _free_place(holders.get(within), name)
+            within, _, name = path.rpartition("/")
+            leaf = _free_leaf(holders.get(within), name)
         if leaf is None or not _can_move(value) or not _can_move(leaf.value) or _same(leaf.value, value):
             continue
         if isinstance(leaf.value, np.ndarray) and isinstance(value, np.ndarray) and _kind(leaf.value) == _kind(value):
@@ -75,8 +75,8 @@ def wipe(agent: Agent, twin: Agent) -> None:
     Scratch arrays begin with them. Nothing else can differ between two new agents.
     """
     others = take(twin)
-    for place, value in take(agent).items():
-        other = others.get(place)
+    for path, value in take(agent).items():
+        other = others.get(path)
         if isinstance(value, np.ndarray) and isinstance(other, np.ndarray) and _kind(value) == _kind(other):
             leftovers = _bits(value) != _bits(other)
             if leftovers.any():
@@ -84,9 +84,9 @@ def wipe(agent: Agent, twin: Agent) -> None:
 
 
 def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
-    """The first place where two agents differ in a single bit; None if there is none."""
-    places = (*known, *(other.keys() - known.keys()))
-    return next((p for p in places if p not in known or p not in other or not _same(known[p], other[p])), None)
+    """The first path where two agents differ in a single bit; None if there is none."""
+    paths = (*known, *(other.keys() - known.keys()))
+    return next((p for p in paths if p not in known or p not in other or not _same(known[p], other[p])), None)
 
 
 def is_array(value: Any) -> bool:
@@ -99,13 +99,13 @@ def is_plain(value: Any) -> bool:
     return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
 
 
-def _places(agent: Agent) -> dict[str, Leaf]:
-    found = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
-    return {"/".join(map(str, leaf.path)): leaf for leaf in found}
+def _leaves(agent: Agent) -> dict[str, Leaf]:
+    of_agent = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
+    return {"/".join(map(str, leaf.path)): leaf for leaf in of_agent}
 
 
-def _free_place(holder: Any, name: str) -> Leaf | None:
-    """The place for an attribute that an agent gets only as it plays; None if that cannot be one."""
+def _free_leaf(holder: Any, name: str) -> Leaf | None:
+    """The leaf for an attribute that an agent gets only as it plays; None if that cannot be one."""
     default = getattr(type(holder), name, None)
     if holder is None or isinstance(holder, dict | list | tuple) or name.startswith("__") or not is_plain(default):
         return None

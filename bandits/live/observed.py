@@ -1,8 +1,9 @@
-"""What a service says of a round, checked: the context, the arms that were shown, and what came of them."""
+"""What a service passes to a policy, checked: contexts, the arms that were shown, what came of them, and budgets."""
 
 from __future__ import annotations
 
-from typing import Any
+import math
+from typing import Any, SupportsFloat
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -11,9 +12,31 @@ from ..errors import BadParameter
 from ..protocol import FloatArray, Problem
 from ..simulation.loop import MIN_LANES
 
-__all__ = ["arms_of", "context_of", "observed", "repeated", "spent"]
+__all__ = ["arms_of", "budgets_of", "check_reward", "check_whole", "context_of", "observed", "repeated", "spent"]
 
 _MOST = 1e6  # of a feature: sums of squares of larger ones have no digits left for the others
+
+
+def check_whole(name: str, value: Any, least: int) -> None:
+    """Refuse what is no whole number, or too small."""
+    if not (isinstance(value, int | np.integer) and value >= least):
+        raise BadParameter(f"{name} must be a whole number of at least {least}, got {value!r}")
+
+
+def check_reward(problem: Problem, reward: Any) -> None:
+    """Refuse what is no number in the problem's range; of a list, that is the range of one place, and any will do."""
+    low, high = problem.reward_range if problem.reward_range and problem.n_places is None else (-math.inf, math.inf)
+    number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
+    if not number or not low <= reward <= high:
+        raise BadParameter(f"a reward is a number in [{low:g}, {high:g}], as the problem says, got {reward!r}")
+
+
+def _floats(values: Any, expected: str) -> FloatArray:
+    """A new array of these numbers; if they are none, the message says what is ``expected``."""
+    try:
+        return np.array(values, dtype=np.float64)
+    except (TypeError, ValueError):
+        raise BadParameter(f"{expected}, got {values!r:.80}") from None
 
 
 def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
@@ -26,15 +49,14 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     if context is None and known.features is not None:
         context = known.features[..., 0]
     shape = (known.n_features, problem.n_arms) if known.per_arm else (known.n_features,)
-    try:
-        found = None if context is None else np.asarray(context, dtype=np.float64)
-    except (TypeError, ValueError):
-        raise BadParameter(f"a context is an array of numbers, got {context!r:.80}") from None
-    if found is None or found.shape != shape:
-        raise BadParameter(f"a context has the shape {shape} here, got {'none' if found is None else found.shape}")
-    if not (np.abs(found) <= _MOST).all():
+    features = None if context is None else _floats(context, "a context is an array of numbers")
+    if features is None or features.shape != shape:
+        raise BadParameter(
+            f"a context has the shape {shape} here, got {'none' if features is None else features.shape}"
+        )
+    if not (np.abs(features) <= _MOST).all():
         raise BadParameter(f"a context holds NaN or a number beyond {_MOST:g}: take it out, or scale it")
-    return repeated(found)
+    return repeated(features)
 
 
 def repeated(values: ArrayLike) -> NDArray[Any]:
@@ -49,7 +71,7 @@ def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
             raise BadParameter(f"an arm is a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
         return int(arm)
     listed = np.atleast_1d(np.asarray(arm))
-    named = [one for one in listed.tolist() if one != -1]  # an empty place
+    named = [entry for entry in listed.tolist() if entry != -1]  # an empty place
     if len(listed) != problem.n_places or len({*named}) < len(named) or not {*named} <= {*range(problem.n_arms)}:
         raise BadParameter(
             f"a list has {problem.n_places} different arms from 0 to {problem.n_arms - 1}, the first place first, got "
@@ -79,26 +101,23 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
         if places is not None:
             raise BadParameter(f"say what each of the {places} places showed: observations=[0, 1, None]")
         return None
-    try:
-        found = np.asarray(observations, dtype=np.float64)
-    except (TypeError, ValueError):
-        raise BadParameter(f"observations are numbers, one for each arm, got {observations!r:.80}") from None
+    values = _floats(observations, "observations are numbers, one for each arm")
     if places is not None:
         low, high = problem.reward_range or (-np.inf, np.inf)
-        if found.shape != (places,) or ((found < low) | (found > high)).any() or np.isinf(found).any():
+        if values.shape != (places,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
             raise BadParameter(
                 f"there is one observation for each of {places} places, in [{low:g}, {high:g}] or None, got "
                 f"{observations!r:.80}"
             )
-        return np.where(np.array(arm) >= 0, found, np.nan)  # nobody sees an empty place
+        return np.where(np.array(arm) >= 0, values, np.nan)  # nobody sees an empty place
     assert levels is not None  # or else observations would be None
-    if found.shape != (problem.n_arms,):
-        raise BadParameter(f"there is one observation for each of {problem.n_arms} arms, got {found.shape}")
+    if values.shape != (problem.n_arms,):
+        raise BadParameter(f"there is one observation for each of {problem.n_arms} arms, got {values.shape}")
     seen = np.isfinite(levels[arm])
-    if (missing := np.flatnonzero(seen & ~np.isfinite(found))).size:
+    if (missing := np.flatnonzero(seen & ~np.isfinite(values))).size:
         k = missing[0]
-        raise BadParameter(f"arm {arm} shows arm {k}, whose observation must be a finite number, got {found[k]:g}")
-    return np.where(seen, found, 0.0)
+        raise BadParameter(f"arm {arm} shows arm {k}, whose observation must be a finite number, got {values[k]:g}")
+    return np.where(seen, values, 0.0)
 
 
 def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
@@ -110,12 +129,17 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
     n = len(problem.budgets)
     if costs is None and arm == problem.n_arms - 1:
         return np.zeros(n)
-    try:
-        found = np.atleast_1d(np.asarray(costs, dtype=np.float64))
-    except (TypeError, ValueError):
-        found = np.empty(0)
-    if found.shape != (n,) or not ((found >= 0) & (found <= 1)).all():
-        raise BadParameter(
-            f"say what the round has spent of each of {n} budgets, at most 1: costs={[0.5] * n}, got {costs!r:.80}"
-        )
-    return found
+    expected = f"say what the round has spent of each of {n} budgets, at most 1: costs={[0.5] * n}"
+    paid = np.atleast_1d(_floats(costs, expected))
+    if paid.shape != (n,) or not ((paid >= 0) & (paid <= 1)).all():
+        raise BadParameter(f"{expected}, got {costs!r:.80}")
+    return paid
+
+
+def budgets_of(budgets: ArrayLike) -> FloatArray:
+    """Budgets as a new array (D,)."""
+    expected = "budgets are numbers of at least 1, for a round can spend one unit: [250]"
+    units = _floats(budgets, expected)
+    if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():
+        raise BadParameter(f"{expected}, got {budgets!r:.80}")
+    return units

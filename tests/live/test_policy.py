@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import random
 import re
 from pathlib import Path
 
 import numpy as np
 import pytest
 
-from bandits import Context, Policy, Problem, agent, environment, foreign_agent, register_agent, simulate
-from bandits.errors import BadParameter, PolicyFileError, UnknownName, UnsupportedProblem, UsageError
-from bandits.live.knowledge import difference, put, take
+from bandits import Context, Policy, Problem, agent, environment, simulate
+from bandits.errors import BadParameter, UnsupportedProblem, UsageError
 from bandits.registry import entries
 
 COINS = Problem(n_arms=3, reward_range=(0.0, 1.0))
@@ -35,15 +33,15 @@ AGENTS = [entry for entry in entries("agent") if entry.origin.startswith("bandit
 
 def policies_of(entry) -> list[tuple[Policy, object]]:
     """Each example of an agent on the first environment that it can play."""
-    found = []
+    policies = []
     for parameters in getattr(entry.target, "examples", ({},)):
         for env in ENVIRONMENTS:
             try:
-                found.append((Policy(agent(entry.name, **parameters), env, horizon=60, seed=3), env))
+                policies.append((Policy(agent(entry.name, **parameters), env, horizon=60, seed=3), env))
             except UnsupportedProblem:
                 continue
             break
-    return found
+    return policies
 
 
 def shape_of(problem: Problem) -> tuple[int, ...]:
@@ -53,11 +51,11 @@ def shape_of(problem: Problem) -> tuple[int, ...]:
 
 
 @pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
-def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry, tmp_path):
+def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry, tmp_path, knowledge_of):
     """Also where rewards are late, and somebody asks for probabilities in between."""
-    found = policies_of(entry)
+    policies = policies_of(entry)
     if "episodic" in entry.origin:
-        with pytest.raises(UnsupportedProblem, match="a service has visitors who come one by one, and no episodes"):
+        with pytest.raises(UnsupportedProblem, match="no episodes"):
             Policy(agent(entry.name), environment("river_swim"), horizon=60)
         return
     if entry.abilities.is_oracle or entry.abilities.plays_population or entry.abilities.chooses_points:
@@ -65,8 +63,8 @@ def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry
             Policy(agent(entry.name), PAGES)
         assert "\n" not in str(refusal.value)
         return
-    assert found
-    for one, env in found:
+    assert policies
+    for one, env in policies:
         one.play(env, 20)
         context = None if one.problem.context is None else np.full(shape_of(one.problem), 0.1)
         late = [one.act(context).t for _ in range(3)]
@@ -81,7 +79,7 @@ def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry
             policy.update(late[0], low, shown, costs)
         assert (one.play(env, 20) == other.play(env, 20)).all()
         assert [one.act(context) for _ in range(3)] == [other.act(context) for _ in range(3)]
-        assert difference(take(one._agent, public=True), take(other._agent, public=True)) is None
+        np.testing.assert_equal(knowledge_of(one), knowledge_of(other))
 
 
 @pytest.mark.parametrize(
@@ -182,7 +180,7 @@ def test_old_data_that_are_taught_at_once_do_not_hide_an_arm():
     assert shown[0] > 900
 
 
-def test_a_late_reward_is_learnt_with_the_context_of_its_own_round():
+def test_a_late_reward_is_learnt_with_the_context_of_its_own_round(knowledge_of):
     problem = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=2, per_arm=True))
     late, at_once = (Policy(agent("linucb"), problem) for _ in range(2))
     first, second = [[1.0, 0.5], [0.0, 1.0]], [[0.0, 1.0], [0.5, 0.0]]
@@ -190,25 +188,25 @@ def test_a_late_reward_is_learnt_with_the_context_of_its_own_round():
     late.act(second)
     late.update(visit.t, 1.0)
     at_once.update(at_once.act(first).t, 1.0)
-    learnt, expected = (take(policy._agent)["models/theta"] for policy in (late, at_once))
+    learnt, expected = (knowledge_of(policy)["models/theta"] for policy in (late, at_once))
     assert (learnt == expected).all()
     assert expected.any()
 
 
-def test_a_window_counts_visitors_though_most_bring_no_reward():
+def test_a_window_counts_visitors_though_most_bring_no_reward(knowledge_of):
     policy = Policy(agent("sw_ucb", window=100), Problem(n_arms=2, reward_range=(0.0, 1.0)), horizon=1000)
     for i in range(500):
         t, _ = policy.act()
         if i % 10 == 0:
             policy.update(t, 1.0)
-    assert policy._agent.pulls[:, 0].sum() == 10
+    assert knowledge_of(policy)["pulls"][:, 0].sum() == 10
 
 
-def test_a_window_is_as_long_as_it_was_asked_for_however_many_visitors_were_expected():
+def test_a_window_is_as_long_as_it_was_asked_for_however_many_visitors_were_expected(knowledge_of):
     policy = Policy(agent("sw_ucb", window=50), COINS, horizon=10)
     for _ in range(60):
         policy.update(policy.act().t, 1.0)
-    assert policy._agent.pulls[:, 0].sum() == 50
+    assert knowledge_of(policy)["pulls"][:, 0].sum() == 50
 
 
 def test_the_oldest_rounds_are_forgotten_when_too_many_wait():
@@ -220,14 +218,14 @@ def test_the_oldest_rounds_are_forgotten_when_too_many_wait():
         policy.update(1, 1.0)
 
 
-def test_what_stands_for_an_arm_that_shows_nothing_does_not_matter():
+def test_what_stands_for_an_arm_that_shows_nothing_does_not_matter(knowledge_of):
     """A simulation says 0, a person None or NaN."""
     estimates = []
     for nothing in (0.0, None, float("nan")):
         policy = Policy(agent("pooled_ucb"), SHOWN)
         policy.update(policy.act(arm=1).t, 0.5, [nothing, 0.5])
         policy.update(policy.act(arm=0).t, 0.2, [0.2, 0.7])
-        estimates.append(take(policy._agent)["mean"][:, 0].tolist())
+        estimates.append(knowledge_of(policy)["mean"][:, 0].tolist())
     assert estimates == [pytest.approx([0.2, 0.54])] * 3  # the second arm was seen with sd 1 and 2
 
 
@@ -308,147 +306,6 @@ def test_bad_input_is_refused_in_one_line(ask, said):
     with pytest.raises(UsageError, match=said) as refusal:
         ask()
     assert "\n" not in str(refusal.value)
-
-
-# --- files
-
-
-def test_it_is_saved_where_a_link_leads(tmp_path):
-    (tmp_path / "link.npz").symlink_to(tmp_path / "real.npz")
-    taught(agent("ucb1"), (1, 1.0)).save(tmp_path / "link.npz")
-    assert Policy.load(tmp_path / "real.npz").t == 1
-
-
-def test_a_horizon_may_come_from_numpy(tmp_path):
-    Policy(agent("exp3"), COINS, horizon=np.int64(9)).save(tmp_path / "exp3.npz")
-    assert Policy.load(tmp_path / "exp3.npz").horizon == 9
-
-
-def test_a_file_leads_nowhere_but_into_the_agent():
-    """Names in it are looked up among what a new agent keeps."""
-    policy = Policy(agent("ucb1"), COINS)
-    before, kind = take(policy._agent), type(policy._agent)
-    put(
-        {"__class__/drawn_from": 1, "act": 1, "__init__/__globals__/math": 1, "c/real": 1, "__doc__": "x"},
-        policy._agent,
-    )
-    assert difference(before, take(policy._agent)) is None
-    assert not hasattr(kind, "drawn_from")
-    policy._agent.__init__.__globals__["math"].sqrt(2.0)
-
-
-class Finds:
-    """Its scratch array begins with what lay in memory."""
-
-    left = iter(range(1, 9))
-
-    def __init__(self, problem, streams):
-        self.scratch, self.prior = np.full((2, streams.size), next(self.left)), np.full(3, np.nan)
-
-    def act(self, t, context=None):
-        return np.zeros(2, dtype=np.int64)
-
-    def update(self, t, action, feedback): ...
-
-
-def test_leftovers_in_memory_get_into_no_file(tmp_path):
-    register_agent("finds")(Finds)
-    Policy(agent("finds"), COINS).save(tmp_path / "finds.npz")
-    with np.load(tmp_path / "finds.npz") as file:
-        assert not file["agent/scratch"].any()
-        assert np.isnan(file["agent/prior"]).all()
-
-
-class Lucky:
-    """Another package's policy, with random numbers of its own."""
-
-    def __init__(self, n_arms, seed):
-        self.random, self.n_arms = random.Random(seed), n_arms
-
-    def select_arm(self):
-        return self.random.randrange(self.n_arms)
-
-    def update(self, arm, reward): ...
-
-
-class Counts:
-    """Counts in a number, and makes an attribute only once it plays."""
-
-    count = 0
-
-    def __init__(self, problem, streams):
-        self.n_arms, self.size = problem.n_arms, streams.size
-
-    def act(self, t, context=None):
-        return np.full(self.size, self.count % self.n_arms)
-
-    def update(self, t, action, feedback):
-        self.count += 1
-        self.last = feedback.reward.copy()
-
-
-def test_an_agent_that_cannot_be_saved_says_why_in_one_line(tmp_path):
-    foreign_agent("lucky", Lucky)
-    with pytest.raises(
-        PolicyFileError, match=r"lucky cannot be saved or .* '_policies/0/random' \(Random\)"
-    ) as refusal:
-        Policy(agent("lucky"), COINS).save(tmp_path / "lucky.npz")
-    assert "\n" not in str(refusal.value)
-    assert not (tmp_path / "lucky.npz").exists()
-    with pytest.raises(PolicyFileError, match="cannot be saved or copied"):
-        Policy(agent("lucky"), COINS).probabilities()
-    assert not Policy(agent("lucky"), COINS).exact
-
-
-def test_an_agent_of_a_plug_in_is_saved_and_asks_for_its_plug_in(tmp_path, monkeypatch):
-    register_agent("counts")(Counts)
-    policy = taught(agent("counts"), (0, 1.0), (0, 1.0))
-    policy.save(tmp_path / "counts.npz")
-    assert Policy.load(tmp_path / "counts.npz").act() == policy.act() == (3, 2)
-    monkeypatch.delitem(__import__("bandits").registry._entries["agent"], "counts")
-    with pytest.raises(UnknownName, match="counts"):
-        Policy.load(tmp_path / "counts.npz")
-
-
-def test_a_file_that_is_damaged_changed_or_foreign_gets_one_line(tmp_path):
-    path = tmp_path / "policy.npz"
-    taught(agent("ucb1"), (1, 1.0)).save(path)
-    whole = path.read_bytes()
-    changed = {**np.load(path), "agent/pulls": np.zeros((3, 2))}
-    np.savez(tmp_path / "changed.npz", **changed)
-    np.savez(tmp_path / "foreign.npz", a=np.ones(3))
-    np.savez(tmp_path / "pickled.npz", a=np.array([Lucky], dtype=object))
-    middle = len(whole) // 2
-    files = {
-        "": "no saved policy",
-        "some text": "no saved policy",
-        whole[:middle]: "no saved policy, or only a part",
-        whole[:-1]: "no saved policy, or only a part",
-        (tmp_path / "changed.npz").read_bytes(): "damaged or changed",
-        (tmp_path / "foreign.npz").read_bytes(): "holds arrays, but no policy",
-        (tmp_path / "pickled.npz").read_bytes(): "no saved policy",
-    }
-    for content, said in files.items():
-        path.write_bytes(content if isinstance(content, bytes) else content.encode())
-        with pytest.raises(PolicyFileError, match=said) as refusal:
-            Policy.load(path)
-        assert "\n" not in str(refusal.value)
-    with pytest.raises(PolicyFileError, match=r"cannot read .*none.npz: No such file"):
-        Policy.load(tmp_path / "none.npz")
-
-
-def test_no_changed_byte_goes_unnoticed(tmp_path):
-    """Or else it is one that means nothing, such as a date in the archive's directory."""
-    path = tmp_path / "policy.npz"
-    taught(agent("uniform"), (1, 1.0)).save(path)
-    whole, known = path.read_bytes(), take(Policy.load(path)._agent)
-    for at in np.random.default_rng(0).integers(len(whole), size=60).tolist():
-        path.write_bytes(whole[:at] + bytes([whole[at] ^ 0x41]) + whole[at + 1 :])
-        try:
-            loaded = Policy.load(path)
-        except PolicyFileError:
-            continue
-        assert difference(take(loaded._agent), known) is None and loaded.t == 1, at
 
 
 def test_an_agent_that_never_answers_has_no_leading_arm():

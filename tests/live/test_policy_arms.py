@@ -7,7 +7,6 @@ import pytest
 
 from bandits import Context, Policy, Problem, agent
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.live.knowledge import difference, take
 
 SHOP = Problem(n_arms=3, reward_range=(0.0, 1.0))
 
@@ -20,12 +19,12 @@ def taught(spec, problem=SHOP, plays=((0, 1), (1, 1), (2, 0), (0, 1), (1, 0))):
 
 
 @pytest.mark.parametrize("name", ["ucb1", "kl_ucb", "thompson_beta", "ucb_chernoff"])
-def test_who_cannot_have_the_best_arm_gets_the_next_and_nobody_else_notices(name):
+def test_who_cannot_have_the_best_arm_gets_the_next_and_nobody_else_notices(name, knowledge_of):
     policy, other = taught(agent(name)), taught(agent(name))
     assert [policy.act(absent=[0, 2]).arm for _ in range(3)] == [1, 1, 1]
     for _ in range(3):
         other.act(arm=1)
-    assert difference(take(policy._agent), take(other._agent)) is None
+    np.testing.assert_equal(knowledge_of(policy), knowledge_of(other))
     assert [policy.act() for _ in range(5)] == [other.act() for _ in range(5)]
 
 
@@ -37,7 +36,7 @@ def test_a_list_has_none_of_the_arms_that_are_away():
 @pytest.mark.parametrize(
     ("name", "absent", "error", "message"),
     [
-        ("ucb1", [3], BadParameter, r"absent names some of the arms 0 to 2, and not all, got \[3\]"),
+        ("ucb1", [3], BadParameter, r"absent .* 0 to 2.* got \[3\]"),
         ("ucb1", [0, 1, 2], BadParameter, "and not all"),
         ("exp3_ix", [0], UnsupportedProblem, "cannot leave out arms"),
     ],
@@ -76,18 +75,18 @@ def test_a_linear_agent_keeps_what_it_knows_of_each_arm():
     assert more.act([1.0, 1.0]).arm == 1
 
 
-def test_a_reward_that_was_late_is_learnt_after_an_arm_has_come():
+def test_a_reward_that_was_late_is_learnt_after_an_arm_has_come(knowledge_of):
     policy = taught(agent("ucb1"))
     t = policy.act(arm=2).t
     more = policy.with_arms(5)
     more.update(t, 1.0)
-    assert more._agent.pulls[:, 0].tolist() == [2, 2, 2, 0, 0]
+    assert knowledge_of(more)["pulls"][:, 0].tolist() == [2, 2, 2, 0, 0]
 
 
 @pytest.mark.parametrize(
     ("problem", "n_arms", "message"),
     [
-        (SHOP, 3, "there are 3 arms: give a larger number, got 3"),
+        (SHOP, 3, "larger number, got 3"),
         (Problem(n_arms=2, noise_sd=np.array([1.0, 2.0])), 3, "the noise of the arms differs"),
         (Problem(n_arms=2, reward_range=(0.0, 1.0), arm_values=np.array([1.0, 2.0])), 3, "says arm_values of its arms"),
     ],

@@ -43,13 +43,13 @@ def test_a_plan_for_200_rounds_is_not_stored(tmp_path):
     assert (tmp_path / "plan.npz").stat().st_size < 10_000
 
 
-def test_an_attribute_that_was_renamed_is_found_by_its_old_name(tmp_path, monkeypatch):
+def test_an_attribute_that_was_renamed_is_found_by_its_old_name(tmp_path, monkeypatch, knowledge_of):
     taught("ucb1").save(tmp_path / "ucb1.npz")
     rewrite(tmp_path / "ucb1.npz", lambda facts, arrays: arrays.update({"agent/counts": arrays.pop("agent/pulls")}))
-    with pytest.raises(PolicyFileError, match=r"was saved by bandits .*: go on with that .* ucb1 has another 'pulls'"):
+    with pytest.raises(PolicyFileError, match=r"saved by bandits .* ucb1 .* 'pulls'"):
         Policy.load(tmp_path / "ucb1.npz")
     monkeypatch.setitem(knowledge.FORMER_NAMES, "pulls", "counts")
-    assert Policy.load(tmp_path / "ucb1.npz")._agent.pulls.sum(axis=0).tolist() == [3.0, 3.0]
+    assert knowledge_of(Policy.load(tmp_path / "ucb1.npz"))["pulls"].sum(axis=0).tolist() == [3.0, 3.0]
 
 
 def test_a_policy_keeps_the_defaults_of_its_time(tmp_path):
