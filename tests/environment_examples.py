@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-import inspect
-import math
-import pickle
 from itertools import permutations
 
 import numpy as np
 import pytest
 
-from bandits import Bound, Context, Problem, Streams, agent, environment
-from bandits.errors import BadParameter
-from bandits.registry import Entry, entries, lookup
-from bandits.simulation.experiment import Cell
-from bandits.simulation.job import SimulationJob
+from bandits import Problem, Streams, environment
+from bandits.registry import entries, lookup
 from bandits.simulation.specs import Spec
 
 HORIZON, SIZE, SEED = 50, 9, 5
