@@ -10,11 +10,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import exp, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._checks import check_positive, known_horizon
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["DrawnArm", "LossEstimator", "default_rate", "exponential_weights"]
@@ -121,11 +121,8 @@ class LossEstimator(DrawnArm):
 
 def default_rate(problem: Problem, eta: float | None) -> float:
     """Learning rate: as given, else ``sqrt(2 log(K) / (T K))``."""
+    check_positive("eta", eta, "leave it out for sqrt(2 log(K) / (T K))")
     if eta is not None:
-        if not 0.0 < eta < np.inf:
-            raise ValueError(f"eta must be positive, got {eta}: leave it out for sqrt(2 log(K) / (T K))")
         return eta
-    if problem.horizon is None:
-        raise UnsupportedProblem("needs the horizon to choose its learning rate, got none: pass eta=")
-    n_arms = problem.n_arms
-    return float(np.sqrt(2.0 * log(n_arms) / (problem.horizon * n_arms)))
+    horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
+    return float(np.sqrt(2.0 * log(problem.n_arms) / (horizon * problem.n_arms)))

@@ -23,6 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
 from ._adversarial import LossEstimator, default_rate, exponential_weights
 
 __all__ = ["EXP3"]
@@ -42,8 +43,7 @@ class EXP3(LossEstimator):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None, gamma: float = 0.0) -> None:
-        if not 0.0 <= gamma <= 1.0:
-            raise ValueError(f"gamma must lie in [0, 1], got {gamma}: it is the share of uniform play")
+        check_within("gamma", gamma, "[0, 1]", "it is the share of uniform play")
         super().__init__(problem, streams)
         self.eta, self.gamma = default_rate(problem, eta), gamma
 

@@ -16,12 +16,11 @@ References:
 
 from __future__ import annotations
 
-import numpy as np
-
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._adversarial import LossEstimator, default_rate, exponential_weights
 
 __all__ = ["EXP3IX"]
@@ -45,8 +44,7 @@ class EXP3IX(LossEstimator):
     ) -> None:
         super().__init__(problem, streams)
         self.eta = default_rate(problem, eta)
-        if gamma is not None and not 0.0 <= gamma < np.inf:
-            raise ValueError(f"gamma must be at least 0, got {gamma}: leave it out for eta / 2")
+        check_at_least("gamma", gamma, 0, "leave it out for eta / 2")
         self.gamma = self.bias = self.eta / 2.0 if gamma is None else gamma
 
     def distribution(self, t: int) -> None:

@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._adversarial import DrawnArm
 
 __all__ = ["EXP3S"]
@@ -78,12 +79,9 @@ class EXP3S(DrawnArm):
         gamma: float | None = None,
         alpha: float | None = None,
     ) -> None:
-        if changes < 1:
-            raise ValueError(f"changes must be at least 1, got {changes}: where the best arm stays play exp3")
-        if gamma is not None and not 0.0 < gamma <= 1.0:
-            raise ValueError(f"gamma must lie in (0, 1], got {gamma}: it is the share of uniform play")
-        if alpha is not None and not 0.0 <= alpha < math.inf:
-            raise ValueError(f"alpha must be at least 0 and finite, got {alpha}: leave it out for 1 / T")
+        check_at_least("changes", changes, 1, "where the best arm stays play exp3")
+        check_within("gamma", gamma, "(0, 1]", "it is the share of uniform play")
+        check_at_least("alpha", alpha, 0, "leave it out for 1 / T")
         if problem.horizon is None and (gamma is None or alpha is None):
             raise UnsupportedProblem("needs the horizon for its formulas, got none: pass gamma= and alpha=")
         super().__init__(problem, streams)

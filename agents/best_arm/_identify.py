@@ -13,6 +13,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import divergence
 
+from .._checks import check_within
 from ..stochastic._index import update_means
 from ..stochastic._rewards import noise_or_unit_interval
 
@@ -92,8 +93,7 @@ class Identifier:
 
 def check_delta(delta: float) -> None:
     """Refuse what is no probability of an error."""
-    if not 0 < delta < 1:
-        raise ValueError(f"delta must lie in (0, 1), got {delta}: it is the probability of a wrong answer")
+    check_within("delta", delta, "(0, 1)", "it is the probability of a wrong answer")
 
 
 def common_noise(problem: Problem) -> float:

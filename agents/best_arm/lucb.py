@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..stochastic.kl_ucb import kl_ucb_index
 from ._identify import Identifier, Threshold, check_delta, common_noise, practical_evidence
 
@@ -184,8 +185,7 @@ class LUCB(Identifier):
         threshold: Threshold = "proved",
     ) -> None:
         check_delta(delta)
-        if not 0 <= epsilon < math.inf:
-            raise ValueError(f"epsilon must be at least 0 and finite, got {epsilon}: it is a difference of means")
+        check_at_least("epsilon", epsilon, 0, "it is a difference of means")
         super().__init__(problem, streams)
         self.threshold = threshold
         self.delta, self.epsilon, self._sd = delta, epsilon, common_noise(problem)

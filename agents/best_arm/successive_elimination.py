@@ -27,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._identify import Identifier, Threshold, check_delta, common_noise, practical_evidence
 
 __all__ = ["SuccessiveElimination"]
@@ -100,8 +101,7 @@ class SuccessiveElimination(Identifier):
         threshold: Threshold = "proved",
     ) -> None:
         check_delta(delta)
-        if not 1 <= c < np.inf:
-            raise ValueError(f"c must be at least 1 and finite, got {c}: 4 is the published one")
+        check_at_least("c", c, 1, "4 is the published one")
         super().__init__(problem, streams)
         self._practical = delta if threshold == "practical" else 0.0
         self._scale, self._factor = 2.0 * common_noise(problem) or 1.0, c * problem.n_arms / delta

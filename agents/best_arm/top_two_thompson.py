@@ -27,6 +27,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.best_arm import divergence
 
+from .._checks import check_within
 from ._identify import Identifier, Threshold, check_delta, common_noise, decide
 from .track_and_stop import evidence_needed
 
@@ -74,8 +75,7 @@ class TopTwoThompson(Identifier):
         threshold: Threshold = "practical",
     ) -> None:
         check_delta(delta)
-        if not 0 < beta < 1:
-            raise ValueError(f"beta must lie in (0, 1), got {beta}: it is the share of the leader")
+        check_within("beta", beta, "(0, 1)", "it is the share of the leader")
         super().__init__(problem, streams)
         self.delta, self.beta, self.threshold, self._sd = delta, beta, threshold, common_noise(problem)
         self._stream, self.clearness = streams.agent, np.zeros_like(self.mean)

@@ -17,9 +17,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.spending import best_plan
 
+from .._checks import known_horizon
 from ..stochastic._rewards import reward_interval
 
-__all__ = ["BudgetPolicy", "check_c"]
+__all__ = ["BudgetPolicy"]
 
 
 class BudgetPolicy:
@@ -41,9 +42,8 @@ class BudgetPolicy:
         low, self._most = reward_interval(problem)
         if low < 0:
             raise UnsupportedProblem(f"needs rewards of at least 0, got some from {low:g} on")
-        if problem.horizon is None:
-            raise UnsupportedProblem("cannot know how long its budget must last: set the horizon")
-        self._horizon, self._budgets = problem.horizon, problem.budgets[:, None]
+        self._horizon = known_horizon(problem, "to make its budget last", "set it")
+        self._budgets = problem.budgets[:, None]
         self._stream, self._lane = streams.agent, np.arange(streams.size)
         self.pulls, self.paid = np.zeros((2, problem.n_arms, streams.size))
         self.cost = np.zeros((len(problem.budgets), *self.pulls.shape))
@@ -74,9 +74,3 @@ class BudgetPolicy:
         rounds = max(self._horizon - t + 1, 1)  # a service can have more visitors than it expected
         plan = best_plan(value, cost, np.maximum(self.left, 1e-9) / rounds)
         return self._stream.categorical(t, np.vstack([plan, np.maximum(1.0 - plan.sum(axis=0), 0.0)]))
-
-
-def check_c(c: float) -> None:
-    """Refuse an exploration constant that is not positive and finite."""
-    if not 0 < c < np.inf:
-        raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 it never explores")

@@ -27,7 +27,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._budgets import BudgetPolicy, check_c
+from .._checks import check_positive
+from ._budgets import BudgetPolicy
 
 __all__ = ["PrimalDualBwK"]
 
@@ -46,7 +47,7 @@ class PrimalDualBwK(BudgetPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.5) -> None:
-        check_c(c)
+        check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c = c
         least = self.left[:, :1].min()

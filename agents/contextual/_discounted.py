@@ -9,8 +9,6 @@ The ridge does not fade, so no formula of rank one gives the next inverse: the g
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
@@ -19,6 +17,7 @@ from bandits.numerics.kernels import kernel, place, power
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from .._checks import check_positive, check_within, known_horizon
 from ._packed import cholesky, solve_lower, solve_upper, write_squares
 from ._ridge import Ridge
 
@@ -169,17 +168,14 @@ class DiscountedRidge(Ridge):
 def discount_for(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
     """``1 - (variation / (d T))^(2 / 3)``, unless gamma is given."""
     if gamma is not None:
-        if not 0.0 < gamma <= 1.0:
-            raise ValueError(f"gamma must lie in (0, 1], got {gamma:g}: 1 forgets nothing")
+        check_within("gamma", gamma, "(0, 1]", "1 forgets nothing")
         return gamma
-    if not 0.0 < variation < math.inf:
-        raise ValueError(f"variation must be positive and finite, got {variation:g}: where nothing changes play linucb")
-    if problem.horizon is None:
-        raise UnsupportedProblem("needs the horizon to choose the discount, got none: pass gamma=")
-    gamma = 1.0 - power(variation / (dimension * problem.horizon), 2.0 / 3.0)
+    check_positive("variation", variation, "where nothing changes play linucb")
+    horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
+    gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)
     if gamma <= 0.0:
         raise UnsupportedProblem(
-            f"the formula 1 - (variation / (d T))^(2/3) gives no discount for T = {problem.horizon} and variation = "
+            f"the formula 1 - (variation / (d T))^(2/3) gives no discount for T = {horizon} and variation = "
             f"{variation:g}: pass gamma= in (0, 1]"
         )
     return gamma

@@ -9,7 +9,6 @@ An agent is little more than how it scores the arms:
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 import numpy as np
@@ -21,6 +20,7 @@ from bandits.numerics.kernels import inner_products, kernel
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
+from .._checks import check_at_least
 from ..stochastic._index import Tie, play_largest
 from ..stochastic._rewards import NoiseLevel
 from ._context import known_context
@@ -97,8 +97,7 @@ def parameter_length(problem: Problem, given: float | None) -> float:
 
     M is the largest size of a reward, and L that of the features; 1 if they are larger or unknown.
     """
-    if given is not None and not 0 <= given < math.inf:
-        raise ValueError(f"parameter_norm must be at least 0 and finite, got {given}: it bounds the parameter's length")
+    check_at_least("parameter_norm", given, 0, "it bounds the parameter's length")
     context = known_context(problem)
     known = context.parameter_norm if given is None else given
     largest = max(map(abs, problem.reward_range or (1.0,))) or 1.0
@@ -128,8 +127,7 @@ def feature_length(context: Context, given: float | None) -> float:
     length = context.feature_norm if given is None else given
     if length is None:
         raise UnsupportedProblem("needs a bound on the features, and the environment knows none: give feature_norm=")
-    if not 0 <= length < math.inf:
-        raise ValueError(f"feature_norm must be at least 0 and finite, got {length}")
+    check_at_least("feature_norm", length, 0)
     return length
 
 

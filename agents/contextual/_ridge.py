@@ -14,14 +14,13 @@ Matrices are packed as in `_packed`: n = d (d + 1) / 2 numbers each.
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray
 
+from .._checks import check_positive
 from ._packed import (
     add_observation,
     cholesky,
@@ -36,7 +35,7 @@ from ._packed import (
     write_squares,
 )
 
-__all__ = ["Posterior", "Ridge", "checked_ridge"]
+__all__ = ["Posterior", "Ridge", "check_ridge"]
 
 REFRESH = 1000  # rounds between factorisations
 
@@ -57,7 +56,8 @@ class Ridge:
     """
 
     def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
-        self.ridge, self.d = checked_ridge(ridge), n_features
+        check_ridge(ridge)
+        self.ridge, self.d = ridge, n_features
         n = n_features * (n_features + 1) // 2
         diagonal = [i * (i + 1) // 2 + i for i in range(n_features)]
         self.gram, self.inverse = zeros((n_models, n, size)), zeros((n_models, n, size))
@@ -168,8 +168,6 @@ class Posterior(Ridge):
             out[:, m] = sample
 
 
-def checked_ridge(ridge: float) -> float:
-    """Lambda, if it is positive and finite."""
-    if not 0 < ridge < math.inf:
-        raise ValueError(f"ridge must be positive and finite, got {ridge:g}: without it V has no inverse in round 1")
-    return ridge
+def check_ridge(ridge: float) -> None:
+    """Refuse a lambda that is not positive and finite."""
+    check_positive("ridge", ridge, "without it V has no inverse in round 1")

@@ -18,6 +18,7 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
+from .._checks import check_at_least, check_within
 from ._network import Network, first_network
 from ._ridge import Posterior
 
@@ -87,13 +88,10 @@ class TrainedNetwork:
     def __init__(
         self, context: Context, n_models: int, streams: Streams, *, units: int, passes: int, rate: float, memory: int
     ) -> None:
-        for name, value in (("units", units), ("passes", passes), ("memory", memory)):
-            if value < 1:
-                raise ValueError(f"{name} must be at least 1, got {value}")
-        if not 0 < rate < 2:
-            raise ValueError(
-                f"rate must lie in (0, 2), got {rate}: it is the share of its error that a step takes away"
-            )
+        check_at_least("units", units, 1)
+        check_at_least("passes", passes, 1)
+        check_at_least("memory", memory, 1)
+        check_within("rate", rate, "(0, 2)", "it is the share of its error that a step takes away")
         length = context.feature_norm or math.sqrt(context.n_features)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d, size = context.n_features + 1, streams.size

@@ -27,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..stochastic._index import Tie
 from ._linear import LinearPolicy, parameter_length
 from ._packed import take
@@ -76,10 +77,8 @@ class BootstrappedLinear(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if replicates < 1:
-            raise ValueError(f"replicates must be at least 1, got {replicates}: it is the number of regressions")
-        if prior_sd is not None and not 0 <= prior_sd < math.inf:
-            raise ValueError(f"prior_sd must be at least 0 and finite, got {prior_sd}")
+        check_at_least("replicates", replicates, 1, "it is the number of regressions")
+        check_at_least("prior_sd", prior_sd, 0)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, copies=replicates)
         self.replicates = replicates
         d, n = self.models.theta.shape[:2]

@@ -36,6 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._discounted import DiscountedRidge, discount_for
@@ -85,10 +86,8 @@ class DLinUCB(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
-        if not 0 <= alpha < math.inf:
-            raise ValueError(f"alpha must be at least 0 and finite, got {alpha}: it weighs the widths")
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        check_at_least("alpha", alpha, 0, "it weighs the widths")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
         n_models = self.models.theta.shape[1]

@@ -14,7 +14,6 @@ References:
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 from bandits.numerics.kernels import log, power
@@ -22,6 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive, check_within
 from ..stochastic._index import Tie
 from ..stochastic.epsilon_greedy import explore
 from ._linear import LinearPolicy
@@ -58,10 +58,8 @@ class EpsilonGreedyLinear(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 <= epsilon <= 1:
-            raise ValueError(f"epsilon must lie in [0, 1], got {epsilon}")
-        if not 0 < c < math.inf:
-            raise ValueError(f"c must be positive and finite, got {c}")
+        check_within("epsilon", epsilon, "[0, 1]")
+        check_positive("c", c)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
         self._fixed, self._decay, self._c = epsilon, decay, c
         self._stream = streams.agent

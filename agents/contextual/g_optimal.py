@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._commit import QueryAndCommit, fixed_features, largest_noise
 
 __all__ = ["GOptimal", "g_optimal_design"]
@@ -97,10 +98,8 @@ class GOptimal(QueryAndCommit):
     ) -> None:
         if not 1e-75 <= accuracy <= 1e75:
             raise ValueError(f"accuracy must be positive and lie in [1e-75, 1e75], got {accuracy:g}")
-        if not 0.0 < delta < 1.0:
-            raise ValueError(f"delta must lie in (0, 1), got {delta:g}")
-        if not 1e-6 <= slack < np.inf:
-            raise ValueError(f"slack must be at least 1e-6, got {slack:g}: the ascent takes about 1 / slack steps")
+        check_within("delta", delta, "(0, 1)")
+        check_at_least("slack", slack, 1e-6, "the ascent takes about 1 / slack steps")
         features, sd = fixed_features(problem), largest_noise(problem)
         n_arms, d = features.shape
         w = _known_design(features.tobytes(), n_arms, slack)

@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, prior_of
@@ -72,8 +73,7 @@ class LinTS(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)

@@ -30,6 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel, reward_scale
 from ._linear import LinearPolicy, parameter_length
@@ -63,10 +64,8 @@ class LinUCB(LinearPolicy):
         ridge: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
-        if alpha is not None and not 0 <= alpha < math.inf:
-            raise ValueError(f"alpha must be at least 0 and finite, got {alpha}: it weighs the widths")
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        check_at_least("alpha", alpha, 0, "it weighs the widths")
         noise = NoiseLevel(problem, None, streams.size) if alpha is None and problem.reward_range else None
         super().__init__(problem, streams, ridge=ridge, disjoint=self.disjoint, tie=tie, noise=noise)
         if alpha is None:

@@ -19,8 +19,6 @@ References:
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
@@ -29,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..stochastic._index import Tie
 from ._linear import LinearPolicy
 from ._packed import take
@@ -99,8 +98,7 @@ class LogisticThompson(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 <= v < math.inf:
-            raise ValueError(f"v must be at least 0 and finite, got {v}: it widens the posterior")
+        check_at_least("v", v, 0, "it widens the posterior")
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
         if problem.reward_range != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1], got others: play lin_ts")

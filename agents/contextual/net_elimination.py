@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._commit import QueryAndCommit, fixed_features, largest_noise
 
 __all__ = ["NetElimination", "ball_net"]
@@ -67,12 +68,9 @@ class NetElimination(QueryAndCommit):
     def __init__(
         self, problem: Problem, streams: Streams, *, sparsity: int = 1, epsilon: float = 0.1, delta: float = 0.05
     ) -> None:
-        if not 0.0 < epsilon <= 1.0:
-            raise ValueError(f"epsilon must lie in (0, 1], got {epsilon:g}")
-        if not 0.0 < delta < 1.0:
-            raise ValueError(f"delta must lie in (0, 1), got {delta:g}")
-        if sparsity < 1:
-            raise ValueError(f"sparsity must be at least 1, got {sparsity}")
+        check_within("epsilon", epsilon, "(0, 1]")
+        check_within("delta", delta, "(0, 1)")
+        check_at_least("sparsity", sparsity, 1)
         features = fixed_features(problem)
         d = features.shape[1]
         if sparsity > d:

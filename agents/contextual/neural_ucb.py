@@ -41,7 +41,7 @@ from ..stochastic._rewards import NoiseLevel
 from ._linear import features_of_arms, models_of, play_best
 from ._network import Network
 from ._packed import take
-from ._ridge import checked_ridge
+from ._ridge import check_ridge
 from ._trained import TrainedNetwork
 
 __all__ = ["NeuralThompson", "NeuralUCB"]
@@ -155,7 +155,8 @@ class NeuralUCB:
         if noise.learnt:
             self.noise = noise
         self.variance = Network(*(full(table.shape, 1.0 / units) for table in self.trained.network))
-        self._ridge = checked_ridge(ridge)
+        check_ridge(ridge)
+        self._ridge = ridge
         d, size = context.n_features + 1, streams.size
         self._x, self._chosen = zeros((d, 1, size)), zeros((d, size))
         self._mean, self._square = empty((problem.n_arms, size)), empty((problem.n_arms, size))

@@ -33,6 +33,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, feature_length, parameter_length
@@ -73,8 +74,7 @@ class OFUL(LinearPolicy):
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         if feature_norm is not None and radius != "closed":
             raise ValueError(f"feature_norm is of use with radius='closed' alone, got radius='{radius}': leave it out")
         noise = NoiseLevel(problem, scale, streams.size)

@@ -28,12 +28,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within, known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
 from ._linear import LinearPolicy, features_of_arms, parameter_length, play_best
 
@@ -95,12 +95,9 @@ class SquareCB(LinearPolicy):
         ridge: float | None = None,
         disjoint: bool | None = None,
     ) -> None:
-        if gamma is not None and not 0 <= gamma < math.inf:
-            raise ValueError(f"gamma must be at least 0 and finite, got {gamma}: with 0 play is uniform")
-        if regression_regret is not None and not 0 <= regression_regret < math.inf:
-            raise ValueError(f"regression_regret must be at least 0 and finite, got {regression_regret}")
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
+        check_at_least("gamma", gamma, 0, "with 0 play is uniform")
+        check_at_least("regression_regret", regression_regret, 0)
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size) if gamma is None and regression_regret is None else None
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, noise=noise)
         self._probabilities = np.empty_like(self._scores)
@@ -112,9 +109,7 @@ class SquareCB(LinearPolicy):
 
     def _theory(self, problem: Problem, regret: float | None, delta: float, scale: float | None) -> float:
         square = float(noise_scale(problem, scale).max()) ** 2
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon to choose gamma, got none: pass gamma=")
-        horizon, ridge = problem.horizon, self.models.ridge
+        horizon, ridge = known_horizon(problem, "to choose gamma", "pass gamma="), self.models.ridge
         n_models, d = self.models.log_det.shape[0], self.context.n_features
         if regret is None:
             length = self.context.feature_norm or math.sqrt(d)

@@ -12,7 +12,7 @@ from bandits.numerics.kernels import inline, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-__all__ = ["Duellist", "against", "check_alpha", "count", "upper"]
+__all__ = ["Duellist", "against", "count", "upper"]
 
 
 @inline
@@ -45,12 +45,6 @@ def against(won: float, lost: float) -> float:
     if won >= lost:
         return 0.0
     return lost * log(2.0 * lost / n) + (won * log(2.0 * won / n) if won > 0.0 else 0.0)
-
-
-def check_alpha(alpha: float) -> None:
-    """Refuse a weight of the bonus that is not positive."""
-    if not 0 < alpha < np.inf:
-        raise ValueError(f"alpha must be positive, got {alpha:g}: the proofs need more than 0.5")
 
 
 class Duellist:

@@ -20,7 +20,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._duels import Duellist, check_alpha, upper
+from .._checks import check_positive
+from ._duels import Duellist, upper
 
 __all__ = ["DoubleThompson"]
 
@@ -84,7 +85,7 @@ class DoubleThompson(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 0.51) -> None:
-        check_alpha(alpha)
+        check_positive("alpha", alpha, "the proofs need more than 0.5")
         super().__init__(problem, streams)
         self.alpha, self._stream, self._second_stream = alpha, streams.agent, streams.ties
         self._pairs = np.triu_indices(self.n_options, 1)

@@ -26,6 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._duels import Duellist, against, count
 
 __all__ = ["RMED1"]
@@ -115,8 +116,7 @@ class RMED1(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.3) -> None:
-        if not 0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0, got {c:g}: 0.3 is usual")
+        check_at_least("c", c, 0, "0.3 is usual")
         super().__init__(problem, streams)
         shape = (self.n_options, streams.size)
         self.evidence, self.waiting, self.coming = np.zeros(shape), np.ones(shape), np.zeros(shape)

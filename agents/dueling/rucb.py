@@ -24,7 +24,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._duels import Duellist, check_alpha, upper
+from .._checks import check_positive
+from ._duels import Duellist, upper
 
 __all__ = ["RUCB"]
 
@@ -83,7 +84,7 @@ class RUCB(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 0.51) -> None:
-        check_alpha(alpha)
+        check_positive("alpha", alpha, "the proofs need more than 0.5")
         super().__init__(problem, streams)
         self.alpha, self._stream = alpha, streams.agent
         self.favourite = np.full(streams.size, -1)

@@ -19,6 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._duels import Duellist
 
 __all__ = ["SelfSparring"]
@@ -53,8 +54,7 @@ class SelfSparring(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 1.0) -> None:
-        if not 0 < rate < np.inf:
-            raise ValueError(f"rate must be positive, got {rate:g}: 1 is usual")
+        check_positive("rate", rate, "1 is usual")
         super().__init__(problem, streams)
         self.won, self.lost = np.zeros((2, self.n_options, streams.size))
         self.rate, self._stream = rate, streams.agent

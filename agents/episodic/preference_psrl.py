@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._tabular import find_state, states_of
 
 __all__ = ["PreferencePSRL"]
@@ -57,12 +58,9 @@ class PreferencePSRL:
     def __init__(
         self, problem: Problem, streams: Streams, *, epsilon: float = 0.0, first: int | None = None, share: float = 1.0
     ) -> None:
-        if not 0 <= epsilon < np.inf:
-            raise ValueError(f"epsilon must be at least 0 and finite, got {epsilon}")
-        if first is not None and first < 0:
-            raise ValueError(f"first must be a number of episodes, got {first}")
-        if not 0 <= share <= 1:
-            raise ValueError(f"share must be a probability, got {share}")
+        check_at_least("epsilon", epsilon, 0)
+        check_at_least("first", first, 0, "it is a number of episodes")
+        check_within("share", share, "[0, 1]", "it is a probability")
         if problem.episode is None or problem.n_options is None:
             raise UnsupportedProblem("compares episodes: play it on preferred_episodes")
         pairs, rounds = states_of(problem)

@@ -19,6 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._tabular import Planner, plan_ahead
 
 __all__ = ["PSRL"]
@@ -35,8 +36,7 @@ class PSRL(Planner):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, prior: float = 1.0) -> None:
-        if not 0.01 <= prior < np.inf:
-            raise ValueError(f"prior must be at least 0.01 and finite, got {prior}")
+        check_at_least("prior", prior, 0.01)
         super().__init__(problem, streams)
         self.prior, self._stream = prior, streams.agent
         self._bonus = np.zeros_like(self.visits)

@@ -29,6 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._tabular import find_state, states_of
 
 __all__ = ["QLearning"]
@@ -67,10 +68,8 @@ class QLearning:
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1, epsilon: float = 0.0) -> None:
         n_states, episode = states_of(problem)
-        if not 0.0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}")
-        if not 0.0 <= epsilon <= 1.0:
-            raise ValueError(f"epsilon must lie in [0, 1], got {epsilon}: it is a share of the rounds")
+        check_at_least("c", c, 0)
+        check_within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
         size = streams.size
         self.c, self.epsilon, self._stream = c, epsilon, streams.agent
         self.plays = np.zeros((episode, n_states, problem.n_arms, size))

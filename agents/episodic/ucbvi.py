@@ -28,6 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._tabular import Planner
 
 __all__ = ["UCBVI"]
@@ -84,10 +85,8 @@ class UCBVI(Planner):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 7.0, delta: float = 0.1) -> None:
-        if not 0.0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}")
-        if not 0.0 < delta < 1.0:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is the probability that a value is too low")
+        check_at_least("c", c, 0)
+        check_within("delta", delta, "(0, 1)", "it is the probability that a value is too low")
         super().__init__(problem, streams)
         self.c, self.delta, self._horizon = c, delta, problem.horizon
         self.values = np.full((len(self.policy), *self.visits.shape), float(len(self.policy)))

@@ -24,6 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._tabular import Planner, plan_ahead
 
 __all__ = ["PracticalUCBVI"]
@@ -41,8 +42,7 @@ class PracticalUCBVI(Planner):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1) -> None:
-        if not 0.0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}")
+        check_at_least("c", c, 0)
         super().__init__(problem, streams)
         self.c = c
 

@@ -25,6 +25,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._lists import AWAY, ListPolicy
 
 __all__ = ["ESCB"]
@@ -61,8 +62,7 @@ class ESCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
-        if not 0 < c < np.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 ESCB never explores")
+        check_positive("c", c, "with c <= 0 ESCB never explores")
         super().__init__(problem, streams)
         places = problem.n_places or 1
         if problem.lists is None and (count := math.comb(problem.n_arms, places)) > MOST:

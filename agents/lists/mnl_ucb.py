@@ -28,6 +28,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.assortment import best_assortment
 
+from .._checks import check_positive
 from ._lists import ListPolicy
 
 __all__ = ["MNLUCB"]
@@ -62,8 +63,7 @@ class MNLUCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
-        if not 0 < c < np.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 it never explores")
+        check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         if problem.prices is None:
             raise UnsupportedProblem("needs the prices of the articles, of which a visitor buys one: play cucb")

@@ -24,6 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._lists import ListPolicy
 
 __all__ = ["PBMUCB"]
@@ -43,8 +44,7 @@ class PBMUCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
-        if not 0 < c < np.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 it never explores")
+        check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c, self.looked = c, np.zeros_like(self.seen)
         self._looks = np.ones(problem.n_places or 1) if problem.looks is None else problem.looks

@@ -29,6 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import known_horizon
 from ._lists import ListPolicy
 
 __all__ = ["TopRank"]
@@ -100,10 +101,9 @@ class TopRank(ListPolicy):
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.lists is not None:
             raise UnsupportedProblem("ranks all arms, and only some lists are allowed: play cucb")
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon, got none: play cascade_ucb1")
+        horizon = known_horizon(problem, "for its threshold", "play cascade_ucb1")
         super().__init__(problem, streams)
-        self._horizon, self._stream = float(problem.horizon), streams.agent
+        self._horizon, self._stream = float(horizon), streams.agent
         shape = (problem.n_arms, *self.seen.shape)
         self.lead, self.count, self.better = np.zeros(shape), np.zeros(shape), np.zeros(shape, dtype=np.bool_)
         self.block = np.zeros(self.seen.shape, dtype=np.int64)

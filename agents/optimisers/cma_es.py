@@ -17,6 +17,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.foreign_optimiser import OptimiserAgent
 
+from .._checks import check_positive
 from ._packages import needed
 
 __all__ = ["CMA"]
@@ -61,8 +62,7 @@ class CMA(OptimiserAgent):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, width: float = 0.3) -> None:
-        if not 0 < width < np.inf:
-            raise ValueError(f"width must be positive and finite, got {width}")
+        check_positive("width", width)
         super().__init__(problem, streams, width=width)
 
     make = _Generations

@@ -14,6 +14,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.foreign_optimiser import OptimiserAgent
 
+from .._checks import check_positive
 from ._packages import needed
 
 __all__ = ["PyPop7"]
@@ -33,8 +34,7 @@ class PyPop7(OptimiserAgent):
     needs_each_value = True
 
     def __init__(self, problem: Problem, streams: Streams, *, method: str = "es.maes.MAES", width: float = 0.3) -> None:
-        if not 0 < width < float("inf"):
-            raise ValueError(f"width must be positive and finite, got {width}")
+        check_positive("width", width)
         super().__init__(problem, streams, method=method, width=width)
 
     @staticmethod

@@ -11,7 +11,6 @@ it begins at random, and avoids places that brought nothing.
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 import numpy as np
@@ -23,6 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..stochastic._index import play_largest
 from ..stochastic._rewards import need_unit_interval
 
@@ -49,12 +49,9 @@ class AskNeighbours:
     def __init__(
         self, problem: Problem, streams: Streams, *, neighbours: int = 10, luck: float = 0.5, against: float = 0.2
     ) -> None:
-        if neighbours < 1:
-            raise ValueError(f"neighbours must be at least 1, got {neighbours}")
-        if not 0 <= luck < math.inf:
-            raise ValueError(f"luck must be at least 0 and finite, got {luck}")
-        if not 0 <= against < math.inf:
-            raise ValueError(f"against must be at least 0 and finite, got {against}")
+        check_at_least("neighbours", neighbours, 1)
+        check_at_least("luck", luck, 0)
+        check_at_least("against", against, 0)
         need_unit_interval(problem)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         self._near = nearest(np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1), neighbours)

@@ -32,6 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GPCDPP"]
@@ -57,10 +58,8 @@ class GPCDPP:
     remembers = ()
 
     def __init__(self, problem: Problem, streams: Streams, *, theta: float = 0.25, neighbours: int = 10) -> None:
-        if not 0 <= theta <= 1:
-            raise ValueError(f"theta must lie between 0 and 1, got {theta}")
-        if neighbours < 1:
-            raise ValueError(f"neighbours must be at least 1, got {neighbours}")
+        check_within("theta", theta, "[0, 1]")
+        check_at_least("neighbours", neighbours, 1)
         need_unit_interval(problem)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         x = np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1)

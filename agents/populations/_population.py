@@ -23,13 +23,13 @@ from bandits.numerics.kernels import HUGE, inline, kernel, log, place
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._checks import check_positive
 from ..stochastic.ucb1 import MAX_TABLE, inverse_roots
 
 __all__ = [
     "ActiveArms",
     "absorb_slots",
     "bonus_factor",
-    "check_alpha",
     "choose_slots",
     "given",
     "players_who_collide",
@@ -135,7 +135,7 @@ class ActiveArms:
     plays_population = True
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, *, alpha: float) -> None:
-        check_alpha(alpha)
+        check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         n_learners = given(problem.n_learners, "n_learners")
         self.alpha, self.scale = alpha, reward_width(problem)
         self.n_arms = problem.n_arms
@@ -195,12 +195,6 @@ def players_who_collide(problem: Problem) -> int:
 def bonus_factor(scale: float, alpha: float, t: int) -> float:
     """``scale * sqrt(alpha * log(t))``, but above 0, so that arms without a play come first in round 1, too."""
     return max(scale * math.sqrt(alpha * log(t)), 1e-100)
-
-
-def check_alpha(alpha: float) -> None:
-    """Refuse an exploration constant that is not positive and finite."""
-    if not 0 < alpha < math.inf:
-        raise ValueError(f"alpha must be positive and finite, got {alpha}: with alpha <= 0 UCB never explores")
 
 
 def reward_width(problem: Problem) -> float:

@@ -19,6 +19,8 @@ from bandits.network import Design
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray
 
+from .._checks import check_within
+
 __all__ = ["Sticky", "active_lists", "miss_probability", "sticky_size"]
 
 Sticky = Literal["oracle", "random", "global"]
@@ -26,8 +28,7 @@ Sticky = Literal["oracle", "random", "global"]
 
 def sticky_size(design: Design, n_arms: int, sticky: Sticky, gamma: float) -> int:
     """Arms in each sticky set, S."""
-    if not 0 < gamma < 1:
-        raise ValueError(f"gamma must lie in (0, 1), got {gamma}: it is a probability of failure")
+    check_within("gamma", gamma, "(0, 1)", "it is a probability of failure")
     share = n_arms / (design.rank.size if sticky == "global" else int(design.group_size.min()))
     if sticky == "random":
         share = max(share * math.log(design.n_bandits / gamma), 1.0)

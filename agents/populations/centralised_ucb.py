@@ -23,8 +23,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ..stochastic.ucb1 import inverse_roots
-from ._population import absorb_slots, bonus_factor, check_alpha, choose_slots, given, reward_width
+from ._population import absorb_slots, bonus_factor, choose_slots, given, reward_width
 
 __all__ = ["CentralisedUCB"]
 
@@ -46,7 +47,7 @@ class CentralisedUCB:
     shares_outside_network = True
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0, stagger: bool = False) -> None:
-        check_alpha(alpha)
+        check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         self.alpha, self.scale, self.stagger = alpha, reward_width(problem), stagger
         self._bandit = given(problem.bandit, "bandit")
         self._play = given(problem.play_in_turn, "play_in_turn") if stagger else None

@@ -22,6 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._gossip import Gossip, phase_end
 
 __all__ = ["GosineAsync"]
@@ -65,8 +66,7 @@ class GosineAsync(Gossip):
         slack: float = 0.5,
         sticky_size: int | None = None,
     ) -> None:
-        if not 0 <= slack < math.inf:
-            raise ValueError(f"slack must be at least 0 and finite, got {slack}")
+        check_at_least("slack", slack, 0)
         super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size, gamma=0.5)
         self.slack = slack
         self._key = streams.agent.key

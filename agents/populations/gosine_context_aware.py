@@ -29,6 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._gossip import Gossip
 from ._population import given
 from ._sticky import Sticky
@@ -83,8 +84,7 @@ class GosineContextAware(Gossip):
     ) -> None:
         design = given(problem.design, "design")
         most = int(design.group_size.max())
-        if r < 1:
-            raise ValueError(f"r must be at least 1, a learner alone, got {r}")
+        check_at_least("r", r, 1, "1 is a learner alone")
         super().__init__(
             problem,
             streams,

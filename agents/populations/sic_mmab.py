@@ -27,12 +27,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import known_horizon
 from ..stochastic._rewards import need_unit_interval
 from ._population import players_who_collide
 
@@ -190,9 +190,8 @@ class SICMMAB:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_players = players_who_collide(problem)
         need_unit_interval(problem)
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon, got none: play mc_top_m")
-        self._stream, self._log_horizon = streams.agent, log(problem.horizon)
+        horizon = known_horizon(problem, "for its phases", "play mc_top_m")
+        self._stream, self._log_horizon = streams.agent, log(horizon)
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))
         shape = (n_players, streams.size)
         numbers = {name: np.zeros(shape, dtype=np.int64) for name in Players._fields[:-3]}

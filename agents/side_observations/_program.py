@@ -10,6 +10,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.information_lp import WarmSimplex
 
+from .._checks import check_within
 from ._pooled import PooledPolicy
 
 __all__ = ["BoolArray", "ProgramPolicy"]
@@ -32,8 +33,7 @@ class ProgramPolicy(PooledPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float) -> None:
-        if not 0 < gap_floor < 1:
-            raise ValueError(f"gap_floor must lie strictly between 0 and 1, got {gap_floor}")
+        check_within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
         shape = self.mean.shape
         self.pulls, self.allocation = np.zeros(shape, dtype=np.int64), np.zeros(shape)

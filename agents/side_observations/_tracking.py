@@ -25,6 +25,7 @@ from bandits.numerics.kernels import argmax, kernel, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
+from .._checks import check_within
 from ._program import BoolArray, ProgramPolicy
 
 __all__ = ["TrackingPolicy"]
@@ -132,10 +133,8 @@ class TrackingPolicy(ProgramPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, a: float, b: float, gap_floor: float, always_solve: bool = False
     ) -> None:
-        if not 0 < a <= 0.5:
-            raise ValueError(f"a must lie in (0, 1/2], got {a}: it scales forced exploration")
-        if not 0 < b < 1:
-            raise ValueError(f"b must lie strictly between 0 and 1, got {b}: forced exploration grows like n^b")
+        check_within("a", a, "(0, 0.5]", "it scales forced exploration")
+        check_within("b", b, "(0, 1)", "forced exploration grows like n^b")
         super().__init__(problem, streams, gap_floor=gap_floor)
         self.a, self.b, self.always_solve = a, b, always_solve
         size = streams.size

@@ -16,8 +16,6 @@ References:
 
 from __future__ import annotations
 
-import math
-
 import numpy as np
 
 from bandits.numerics.kernels import kernel
@@ -25,6 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ..stochastic._index import Tie
 from ._cover import covering_plays
 from ._pooled import PooledPolicy
@@ -62,10 +61,8 @@ class EpsilonGreedyLP(PooledPolicy):
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
 
     def __init__(self, problem: Problem, streams: Streams, *, d: float, c: float = 5.0, tie: Tie = "first") -> None:
-        if not 0 < d < math.inf:
-            raise ValueError(f"d must be positive and finite, got {d}: it is a lower bound on the smallest gap")
-        if not 0 < c < math.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 it never explores")
+        check_positive("d", d, "it is a lower bound on the smallest gap")
+        check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams, tie=tie)
         plays = covering_plays(self.side.sees)
         total = float(plays.sum())

@@ -28,13 +28,12 @@ References:
 
 from __future__ import annotations
 
-import math
-
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._program import BoolArray
 from ._tracking import TrackingPolicy
 
@@ -90,8 +89,7 @@ class LPTracking(TrackingPolicy):
         gap_floor: float = 1e-6,
         always_solve: bool = False,
     ) -> None:
-        if not 0 <= c < math.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}: it makes exploration larger")
+        check_at_least("c", c, 0, "it makes exploration larger")
         super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor, always_solve=always_solve)
         self.c = c
         self._leader_mean, self._leader_variance = self._best.copy(), self._best.copy()

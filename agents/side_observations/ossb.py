@@ -26,6 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._program import BoolArray, ProgramPolicy
 
 __all__ = ["OSSB"]
@@ -92,8 +93,7 @@ class OSSB(ProgramPolicy):
             epsilon = min(0.01, 0.5 / problem.n_arms)
         if not 0 <= epsilon < 1 / problem.n_arms:
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
-        if not 0 <= gamma < math.inf:
-            raise ValueError(f"gamma must be at least 0 and finite, got {gamma}: it makes exploration larger")
+        check_at_least("gamma", gamma, 0, "it makes exploration larger")
         super().__init__(problem, streams, gap_floor=gap_floor)
         self.epsilon, self.gamma = epsilon, gamma
         self.explored = np.zeros(streams.size, dtype=np.int64)

@@ -36,6 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..stochastic import ucb1
 from ..stochastic._index import Tie
 from ._pooled import PooledPolicy
@@ -76,8 +77,7 @@ class PooledUCB(PooledPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        if not 0 <= c < math.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}: it makes exploration larger")
+        check_at_least("c", c, 0, "it makes exploration larger")
         super().__init__(problem, streams, tie=tie)
         self.c = c
         self._index = empty(self.mean.shape)

@@ -28,12 +28,12 @@ from typing import Any, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import count_pulls, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive, known_horizon
 from ._cover import covering_plays
 from ._pooled import PooledPolicy
 
@@ -107,15 +107,13 @@ class UCBLP(PooledPolicy):
         scale: float | None = None,
         cover_while: Literal["arms", "gaps"] = "arms",
     ) -> None:
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon to choose its phases, got none: play ucb_n")
-        if scale is not None and not 0 < scale < math.inf:
-            raise ValueError(f"scale must be positive and finite, got {scale}: it is the noise level of one number")
+        horizon = known_horizon(problem, "to choose its phases", "play ucb_n")
+        check_positive("scale", scale, "it is the noise level of one number")
         super().__init__(problem, streams)
         side = self.side
         self.cover_plays = covering_plays(side.sees)
         largest = float(np.max(side.sigma, where=side.sees, initial=0.0)) if scale is None else scale
-        self._phases = phase_table(problem.horizon, largest, float(self.cover_plays.sum()), cover_while)
+        self._phases = phase_table(horizon, largest, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
         self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))
         self.left = np.repeat(side.visible[:, None], streams.size, axis=1)

@@ -24,6 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
 from ..stochastic._index import Tie
 from .pooled_ucb import PooledUCB
 
@@ -43,8 +44,7 @@ class UCBN(PooledUCB):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
-        if scale is not None and not 1e-75 <= scale <= 1e75:
-            raise ValueError(f"scale must be positive and finite, got {scale}: it is the noise level of one number")
+        check_within("scale", scale, "[1e-75, 1e75]", "it is the noise level of one number")
         self.scale = scale
         super().__init__(problem, streams, tie=tie)
 

@@ -25,6 +25,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._program import BoolArray
 from ._tracking import TrackingPolicy
 
@@ -80,8 +81,7 @@ class WGS(TrackingPolicy):
         b: float = 0.5,
         gap_floor: float = 1e-6,
     ) -> None:
-        if not 0 < alpha < math.inf:
-            raise ValueError(f"alpha must be positive and finite, got {alpha}: the proof asks for more than 2")
+        check_positive("alpha", alpha, "the proof asks for more than 2")
         super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor)
         self.alpha = alpha
         self._leader_mean, self._least_gap = self._best.copy(), self._best.copy()

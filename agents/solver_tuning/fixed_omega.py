@@ -14,6 +14,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
+
 __all__ = ["FixedOmega"]
 
 
@@ -30,8 +32,7 @@ class FixedOmega:
     examples = ({"omega": 1.3},)
 
     def __init__(self, problem: Problem, streams: Streams, *, omega: float) -> None:
-        if not 0.0 <= omega < 2.0:
-            raise ValueError(f"omega must lie in [0, 2), got {omega:g}: no solver converges elsewhere")
+        check_within("omega", omega, "[0, 2)", "no solver converges elsewhere")
         if problem.arm_values is None or problem.arm_values.ndim > 1:
             raise UnsupportedProblem("needs arms that stand for one number each: play it on relaxation")
         distance = np.abs(problem.arm_values - omega)

@@ -35,6 +35,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ..adversarial._adversarial import draw
 from ..adversarial.tsallis_inf import solve
 from ..contextual._context import scalar_context
@@ -134,8 +135,7 @@ class TsallisINFBinned:
     def __init__(
         self, problem: Problem, streams: Streams, *, bins: int = 5, newton: Literal["exact", "code"] = "exact"
     ) -> None:
-        if bins < 1:
-            raise ValueError(f"bins must be at least 1, got {bins}")
+        check_at_least("bins", bins, 1)
         if problem.reward_range is None:
             raise UnsupportedProblem("needs rewards in a known interval, got none: losses are measured from its end")
         self._top = problem.reward_range[1]

@@ -12,6 +12,8 @@ from numpy.typing import NDArray
 from bandits.errors import UnsupportedProblem
 from bandits.protocol import FloatArray, Problem
 
+from .._checks import check_positive
+
 __all__ = [
     "NoiseLevel",
     "need_unit_interval",
@@ -63,9 +65,8 @@ def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
 
 def reward_scale(problem: Problem, scale: float | None) -> FloatArray:
     """Scale of each arm's rewards, shape (K,): as given, else the noise level, else the interval's width, else 1."""
+    check_positive("scale", scale)
     if scale is not None:
-        if not 0 < scale < np.inf:
-            raise ValueError(f"scale must be positive and finite, got {scale}")
         return np.full(problem.n_arms, float(scale))
     if problem.noise_sd is not None:
         return problem.noise_sd
@@ -93,8 +94,7 @@ def twice_sub_gaussian(problem: Problem, scale: float | None) -> FloatArray:
     """Scale of each arm, shape (K,): as given, else twice the known noise level, else the interval's width."""
     if scale is None:
         return 2.0 * noise_scale(problem, None)
-    if not 0 < scale < np.inf:
-        raise ValueError(f"scale must be positive, got {scale}: it is twice the rewards' sub-Gaussian constant")
+    check_positive("scale", scale, "it is twice the rewards' sub-Gaussian constant")
     return np.full(problem.n_arms, float(scale))
 
 

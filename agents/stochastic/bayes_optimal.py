@@ -27,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import known_horizon
 from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]
@@ -93,15 +94,12 @@ class BayesOptimal(CountingPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0) -> None:
         if problem.n_arms > 2:
             raise UnsupportedProblem(f"plans for 2 arms, got {problem.n_arms}: play ids or thompson_beta")
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon to plan for, got none: play ids or thompson_beta")
-        if problem.horizon > LONGEST:
-            raise UnsupportedProblem(
-                f"plans for at most {LONGEST} rounds, got {problem.horizon}: play ids or thompson_beta"
-            )
+        horizon = known_horizon(problem, "to plan for", "play ids or thompson_beta")
+        if horizon > LONGEST:
+            raise UnsupportedProblem(f"plans for at most {LONGEST} rounds, got {horizon}: play ids or thompson_beta")
         super().__init__(problem, streams, a, b)
         self._prior = a, b
-        _, self._second, self._start = plan(a, b, problem.horizon)
+        _, self._second, self._start = plan(a, b, horizon)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if len(self.pulls) == 1:

@@ -24,6 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._index import IndexPolicy
 from ._rewards import noise_scale
 
@@ -50,8 +51,7 @@ class Softmax(IndexPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, temperature: float = 0.1) -> None:
-        if not 0.0 < temperature < np.inf:
-            raise ValueError(f"temperature must be positive, got {temperature}")
+        check_positive("temperature", temperature)
         super().__init__(problem, streams)
         self._stream, self._width = streams.agent, np.full_like(self.mean, temperature)
 

@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._rewards import reward_interval
 
 __all__ = ["ConversionUCB"]
@@ -92,10 +93,8 @@ class ConversionUCB:
     def __init__(
         self, problem: Problem, streams: Streams, *, mean_delay: float = 0.0, window: int | None = None
     ) -> None:
-        if not 0 <= mean_delay < math.inf:
-            raise ValueError(f"mean_delay must be at least 0 and finite, got {mean_delay}")
-        if window is not None and window < 0:
-            raise ValueError(f"window must be at least 0, got {window}: it counts rounds")
+        check_at_least("mean_delay", mean_delay, 0)
+        check_at_least("window", window, 0, "it counts rounds")
         if reward_interval(problem) != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1]: a conversion is a reward of 1")
         shape = (problem.n_arms, streams.size)

@@ -38,6 +38,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_positive, check_within, known_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import twice_sub_gaussian
 
@@ -123,11 +124,10 @@ class DUCB(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < xi < np.inf:
-            raise ValueError(f"xi must be positive and finite, got {xi}: 0.6 is the usual choice")
+        check_positive("xi", xi, "0.6 is the usual choice")
         super().__init__(problem, streams, tie)
         self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
-        self.gamma = discount_factor(problem.horizon, changes, gamma)
+        self.gamma = discount_factor(problem, changes, gamma)
         self.total = np.zeros_like(self.mean)
         self.rounds = np.zeros(streams.size)  # discounted number of rounds, the n above
         self.latest = np.zeros(streams.size, dtype=np.int64)  # round of the latest reward
@@ -144,16 +144,13 @@ class DUCB(IndexPolicy):
         )  # fmt: skip
 
 
-def discount_factor(horizon: int | None, changes: int, gamma: float | None) -> float:
+def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:
     """Gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
-    if changes < 1:
-        raise ValueError(f"changes must be at least 1, got {changes}: where nothing changes play ucb1 or thompson_beta")
+    check_at_least("changes", changes, 1, "where nothing changes play ucb1 or thompson_beta")
     if gamma is not None:
-        if not 0.0 < gamma <= 1.0:
-            raise ValueError(f"gamma must lie in (0, 1], got {gamma}: leave it out for 1 - sqrt(changes / T) / 4")
+        check_within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4")
         return gamma
-    if horizon is None:
-        raise UnsupportedProblem("needs the horizon to choose the discount, got none: pass gamma=")
+    horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - math.sqrt(changes / horizon) / 4.0
     if gamma <= 0.0:
         raise UnsupportedProblem(

@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_positive
 from ._index import IndexPolicy, Tie
 from ._rewards import reward_scale
 
@@ -68,8 +69,7 @@ class Outstanding:
     """
 
     def __init__(self, shape: tuple[int, ...], longest_delay: int | None) -> None:
-        if longest_delay is not None and longest_delay < 1:
-            raise ValueError(f"longest_delay must be at least 1 round, got {longest_delay}: leave it out for no limit")
+        check_at_least("longest_delay", longest_delay, 1, "it counts rounds; leave it out for no limit")
         self.plays, self.older, self._longest = zeros(shape), zeros(shape), longest_delay
 
     def played(self, t: int, action: IntArray) -> None:
@@ -122,8 +122,7 @@ class DelayedUCB(IndexPolicy):
         tie: Tie = "first",
         longest_delay: int | None = None,
     ) -> None:
-        if not 0 < c < math.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 UCB never explores")
+        check_positive("c", c, "with c <= 0 UCB never explores")
         super().__init__(problem, streams, tie)
         self.c, self.scale = c, reward_scale(problem, scale)
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)

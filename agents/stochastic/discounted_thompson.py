@@ -66,7 +66,7 @@ class DiscountedThompson:
     ) -> None:
         check_prior(a, b, least=0.01)
         need_unit_interval(problem)
-        self.gamma = discount_factor(problem.horizon, changes, gamma)
+        self.gamma = discount_factor(problem, changes, gamma)
         self.a, self.b, self._stream = a, b, streams.agent
         self.reward_sum, self.pulls = zeros((problem.n_arms, streams.size)), zeros((problem.n_arms, streams.size))
         self.rounds, self._factor, self._best = zeros(streams.size), empty(streams.size), empty(streams.size)

@@ -16,7 +16,6 @@ References:
 
 from __future__ import annotations
 
-import math
 from typing import Any
 
 from bandits.numerics.kernels import kernel
@@ -24,6 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive, check_within
 from ._index import IndexPolicy, Tie
 
 __all__ = ["EpsilonGreedy"]
@@ -63,14 +63,11 @@ class EpsilonGreedy(IndexPolicy):
         d: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 <= epsilon <= 1:
-            raise ValueError(f"epsilon must lie in [0, 1], got {epsilon}")
-        if not 0 < c < math.inf:
-            raise ValueError(f"c must be positive, got {c}: the source asks for more than 5")
+        check_within("epsilon", epsilon, "[0, 1]")
+        check_positive("c", c, "the source asks for more than 5")
         if decay and d is None:
             raise ValueError("decay=True needs d, got None: give a lower bound on the smallest gap, such as d=0.1")
-        if d is not None and not 0 < d < math.inf:
-            raise ValueError(f"d must be positive, got {d}: it is a lower bound on the smallest gap")
+        check_positive("d", d, "it is a lower bound on the smallest gap")
         super().__init__(problem, streams, tie)
         self._fixed = epsilon
         self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None

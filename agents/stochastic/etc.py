@@ -20,12 +20,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_positive, known_horizon
 from ._index import IndexPolicy, Tie
 
 __all__ = ["ETC"]
@@ -65,15 +65,12 @@ class ETC(IndexPolicy):
         gap: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if m is not None and m < 1:
-            raise ValueError(f"m must be at least 1, got {m}: every arm is explored at least once")
-        if gap is not None and not 0 < gap < np.inf:
-            raise ValueError(f"gap must be positive, got {gap}: leave it out if it is unknown")
+        check_at_least("m", m, 1, "every arm is explored at least once")
+        check_positive("gap", gap, "leave it out if it is unknown")
         super().__init__(problem, streams, tie)
         if m is None:
-            if problem.horizon is None:
-                raise UnsupportedProblem("needs the horizon to choose m, got none: pass m=")
-            m = rounds_per_arm(problem.horizon, problem.n_arms, sub_gaussian(problem), gap)
+            horizon = known_horizon(problem, "to choose m", "pass m=")
+            m = rounds_per_arm(horizon, problem.n_arms, sub_gaussian(problem), gap)
         self.m = m
         self.committed = np.full(streams.size, -1)
         self._explores = True

@@ -28,6 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_within
 from ._index import CountingPolicy
 
 __all__ = ["Gittins"]
@@ -97,8 +98,7 @@ class Gittins(CountingPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, discount: float = 0.99, a: float = 1.0, b: float = 1.0
     ) -> None:
-        if not 0.5 <= discount <= 0.999:
-            raise ValueError(f"discount must be in [0.5, 0.999], got {discount}")
+        check_within("discount", discount, "[0.5, 0.999]")
         super().__init__(problem, streams, a, b)
         self._prior, self._table = (a, b), indices(a, b, discount)
         self._unplayed = 0  # arms that were never played have an index, too

@@ -41,6 +41,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
 from ._leader import MARGIN, Known, Unnamed, forget, nothing_known, start_anew, top_two
@@ -210,20 +211,16 @@ class GLRKLUCB(IndexPolicy):
         need_unit_interval(problem)
         if problem.horizon is None and (delta is None or exploration is None):
             raise UnsupportedProblem("needs the horizon for its formulas, got none: pass delta= and exploration=")
-        if changes < 1:
-            raise ValueError(f"changes must be at least 1, got {changes}: where nothing changes play kl_ucb")
-        if every < 1:
-            raise ValueError(f"every must be at least 1 reward, got {every}")
+        check_at_least("changes", changes, 1, "where nothing changes play kl_ucb")
+        check_at_least("every", every, 1, "it counts rewards")
         super().__init__(problem, streams, tie)
         n, horizon = problem.n_arms, problem.horizon or 1
         found = changes if restart == "all" else n * changes
         delta = 1.0 / math.sqrt(found * horizon) if delta is None else delta
         usual = min(1.0, math.sqrt(found * log(horizon) / horizon) / 20.0)
         share = usual if exploration is None else exploration
-        if not 0.0 < delta <= 1.0:
-            raise ValueError(f"delta must lie in (0, 1], got {delta}: it is the chance of a false alarm")
-        if not 0.0 <= share <= 1.0:
-            raise ValueError(f"exploration must lie in [0, 1], got {share}: it is a share of the rounds")
+        check_within("delta", delta, "(0, 1]", "it is the chance of a false alarm")
+        check_within("exploration", share, "[0, 1]", "it is a share of the rounds")
         self._weights = _BUDGETS[budget]
         self.log_delta, self.every, self.everywhere = math.log(delta), every, restart == "all"
         self.period = math.floor(n / share) if share > 0.0 else math.inf

@@ -43,6 +43,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_within
 from ._index import Tie, play_largest
 from ._rewards import NoiseLevel, noise_scale
 
@@ -263,10 +264,8 @@ class GPUCB(SmoothPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 <= c < math.inf:
-            raise ValueError(f"c must be at least 0 and finite, got {c}")
-        if not 0 < delta < 1:
-            raise ValueError(f"delta must lie in (0, 1), got {delta}: it is a probability of failure")
+        check_at_least("c", c, 0)
+        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         super().__init__(
             problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale, tie=tie
         )

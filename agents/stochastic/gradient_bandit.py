@@ -23,6 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ..adversarial._adversarial import draw, exponential_weights
 
 __all__ = ["GradientBandit"]
@@ -61,8 +62,7 @@ class GradientBandit:
     drawn_from = "p"
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1) -> None:
-        if not 0.0 < rate < np.inf:
-            raise ValueError(f"rate must be positive, got {rate}")
+        check_positive("rate", rate)
         self.rate, self._stream = rate, streams.agent
         self.cost = np.zeros((problem.n_arms, streams.size))  # minus the preferences
         self.p = np.full_like(self.cost, 1.0 / problem.n_arms)

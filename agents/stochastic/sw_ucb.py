@@ -33,12 +33,12 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import check_at_least, check_positive, known_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import twice_sub_gaussian
 
@@ -124,15 +124,12 @@ class SWUCB(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if window is not None and window < 2:
-            raise ValueError(f"window must be at least 2, got {window}: leave it out for the formula")
-        if changes < 1:
-            raise ValueError(f"changes must be at least 1, got {changes}: where nothing changes play ucb1")
-        if not 0 < xi < np.inf:
-            raise ValueError(f"xi must be positive and finite, got {xi}: 0.6 is the usual choice")
+        check_at_least("window", window, 2, "leave it out for the formula")
+        check_at_least("changes", changes, 1, "where nothing changes play ucb1")
+        check_positive("xi", xi, "0.6 is the usual choice")
         super().__init__(problem, streams, tie)
         self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
-        self.window = window_length(problem.horizon, changes) if window is None else window
+        self.window = window_length(problem, changes) if window is None else window
         rows = min(self.window, problem.horizon or self.window)
         self.total = np.zeros_like(self.mean)
         self.width = np.full_like(self.mean, HUGE)  # 1 / sqrt(pulls)
@@ -152,9 +149,8 @@ class SWUCB(IndexPolicy):
         )  # fmt: skip
 
 
-def window_length(horizon: int | None, changes: int) -> int:
+def window_length(problem: Problem, changes: int) -> int:
     """``2 sqrt(T log(T) / changes)``, rounded up, between 2 and T."""
-    if horizon is None:
-        raise UnsupportedProblem("needs the horizon to choose the window, got none: pass window=")
+    horizon = known_horizon(problem, "to choose the window", "pass window=")
     length = math.ceil(2.0 * math.sqrt(horizon * log(horizon) / changes))
     return max(2, min(length, horizon))

@@ -321,7 +321,7 @@ def test_policies_for_two_families_decline_others(name):
     [
         ("ucb_alpha", {"alpha": 0.0}, "alpha must be positive, got 0.0"),
         ("ucb_v", {"zeta": -1.0}, "zeta must be positive, got -1.0"),
-        ("moss", {"scale": 0.0}, "scale must be positive, got 0.0"),
+        ("moss", {"scale": 0.0}, "scale must be positive.*, got 0.0"),
         ("kl_ucb", {"c": -1.0}, "c must be at least 0, got -1.0"),
         ("bayes_ucb", {"c": -1.0}, "c must be at least 0, got -1.0"),
     ],

@@ -136,11 +136,11 @@ def test_uniform_plays_every_arm():
     ("cls", "parameters", "message"),
     [
         (ETC, {"m": 0}, "m must be at least 1, got 0"),
-        (ETC, {"gap": 0.0}, "gap must be positive, got 0.0"),
+        (ETC, {"gap": 0.0}, "gap must be positive.*, got 0.0"),
         (EpsilonGreedy, {"epsilon": 1.5}, r"epsilon must lie in \[0, 1\], got 1.5"),
         (EpsilonGreedy, {"decay": True}, "decay=True needs d"),
-        (EpsilonGreedy, {"decay": True, "d": -1.0}, "d must be positive, got -1.0"),
-        (EpsilonGreedy, {"c": 0.0}, "c must be positive, got 0.0"),
+        (EpsilonGreedy, {"decay": True, "d": -1.0}, "d must be positive.*, got -1.0"),
+        (EpsilonGreedy, {"c": 0.0}, "c must be positive.*, got 0.0"),
     ],
 )
 def test_parameters_out_of_range_are_refused(cls, parameters, message):

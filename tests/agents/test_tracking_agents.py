@@ -332,13 +332,13 @@ def test_tracking_the_program_wins_where_one_arm_shows_all():
     [
         ("lp_tracking", {"c": -1.0}, "c must be at least 0"),
         ("lp_tracking", {"a": 0.6}, "a must lie in"),
-        ("lp_tracking", {"b": 1.0}, "b must lie strictly between"),
-        ("lp_tracking", {"gap_floor": 0.0}, "gap_floor must lie strictly between"),
+        ("lp_tracking", {"b": 1.0}, "b must lie in"),
+        ("lp_tracking", {"gap_floor": 0.0}, "gap_floor must lie in"),
         ("wgs", {"alpha": 0.0}, "alpha must be positive"),
         ("wgs", {"a": 0.0}, "a must lie in"),
         ("ossb", {"epsilon": 0.5}, "epsilon must lie in"),
         ("ossb", {"gamma": INF}, "gamma must be at least 0"),
-        ("lp_thompson", {"gap_floor": 1.0}, "gap_floor must lie strictly between"),
+        ("lp_thompson", {"gap_floor": 1.0}, "gap_floor must lie in"),
     ],
 )
 def test_a_wrong_parameter_is_refused(name, parameters, says):

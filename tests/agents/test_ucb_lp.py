@@ -147,7 +147,7 @@ def test_epsilon_greedy_lp_refuses_constants_that_are_not_positive(name, paramet
 
 @pytest.mark.parametrize("name", ["ucb_lp", "ucb_n"])
 def test_a_scale_that_is_no_noise_level_is_refused(name):
-    with pytest.raises(BadParameter, match="scale must be positive"):
+    with pytest.raises(BadParameter, match="scale must .*, got"):
         agent(name, scale=-1.0).build(problem(2, 10, graph="full"), Streams(size=2))
 
 
