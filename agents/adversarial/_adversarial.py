@@ -17,20 +17,24 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from .._checks import check_positive, known_horizon
 from ..stochastic._rewards import need_unit_interval
 
-__all__ = ["DrawnArm", "LossEstimator", "default_rate", "exponential_weights"]
+__all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_weights", "least_loss"]
 
 
 @kernel
-def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, scratch: FloatArray, p: FloatArray) -> None:
-    """``p = (1 - mixing) softmax(-rate loss_sum) + mixing / K``, shapes (K, B); scratch is (2, B)."""
-    n_arms, size = loss_sum.shape
-    least, total = scratch[0], scratch[1]
-    for b in range(size):
-        least[b] = loss_sum[0, b]
-        total[b] = 0.0
-    for k in range(1, n_arms):
-        for b in range(size):
+def least_loss(loss_sum: FloatArray) -> FloatArray:
+    """The smallest of each lane: (K, B) to (B,)."""
+    least = loss_sum[0].copy()
+    for k in range(1, loss_sum.shape[0]):
+        for b in range(least.size):
             least[b] = loss_sum[k, b] if loss_sum[k, b] < least[b] else least[b]
+    return least
+
+
+@kernel
+def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: FloatArray) -> None:
+    """``p = (1 - mixing) softmax(-rate loss_sum) + mixing / K``, shapes (K, B)."""
+    n_arms, size = loss_sum.shape
+    least, total = least_loss(loss_sum), np.zeros(size)
     for k in range(n_arms):
         for b in range(size):
             weight = exp(-rate * (loss_sum[k, b] - least[b]))
@@ -44,14 +48,11 @@ def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, scratc
 
 
 @kernel
-def draw(p: FloatArray, uniform: FloatArray, scratch: FloatArray, action: IntArray) -> None:
+def draw(p: FloatArray, uniform: FloatArray, action: IntArray) -> None:
     """Inverse distribution function, arms in order: the last one of positive p to begin at or below u * sum(p)."""
     n_arms, size = p.shape
-    target, below = scratch[0], scratch[1]
-    for b in range(size):
-        target[b] = 0.0
-        below[b] = 0.0
-        action[b] = 0
+    target, below = np.zeros(size), np.zeros(size)
+    action.fill(0)
     for k in range(n_arms):
         for b in range(size):
             target[b] += p[k, b]
@@ -85,10 +86,8 @@ class DrawnArm:
     learns_own_choices = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        need_unit_interval(problem)
         self.p = np.full((problem.n_arms, streams.size), 1.0 / problem.n_arms)
         self._stream = streams.agent
-        self._scratch = np.empty((2, streams.size))
         self._action = np.empty(streams.size, dtype=np.int64)
 
     def distribution(self, t: int) -> None:
@@ -97,7 +96,7 @@ class DrawnArm:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.distribution(t)
-        draw(self.p, self._stream.uniform(t), self._scratch, self._action)
+        draw(self.p, self._stream.uniform(t), self._action)
         return self._action
 
 
@@ -112,6 +111,7 @@ class LossEstimator(DrawnArm):
     bias = 0.0
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
+        need_unit_interval(problem)
         super().__init__(problem, streams)
         self.loss_sum = np.zeros(self.p.shape)
 

@@ -34,8 +34,6 @@ class EXP3(LossEstimator):
     """Exponential weights on importance-weighted losses, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, that rewards lie in [0, 1], and the horizon.
-        streams: Random streams of the batch.
         eta: Learning rate. Default: ``sqrt(2 log(K) / (T K))`` [2].
         gamma: Share of the rounds with uniform exploration, in [0, 1].
     """
@@ -49,4 +47,4 @@ class EXP3(LossEstimator):
 
     def distribution(self, t: int) -> None:
         """Write the probabilities of round t into ``p``."""
-        exponential_weights(self.loss_sum, self.eta, self.gamma, self._scratch, self.p)
+        exponential_weights(self.loss_sum, self.eta, self.gamma, self.p)

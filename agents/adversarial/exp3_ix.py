@@ -31,8 +31,6 @@ class EXP3IX(LossEstimator):
     """Exponential weights on losses divided by ``p + gamma``, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, that rewards lie in [0, 1], and the horizon.
-        streams: Random streams of the batch.
         eta: Learning rate. Default: ``sqrt(2 log(K) / (K T))`` [1].
         gamma: Implicit exploration, at least 0. Default: ``eta / 2``.
     """
@@ -49,4 +47,4 @@ class EXP3IX(LossEstimator):
 
     def distribution(self, t: int) -> None:
         """Write the probabilities of round t into ``p``."""
-        exponential_weights(self.loss_sum, self.eta, 0.0, self._scratch, self.p)
+        exponential_weights(self.loss_sum, self.eta, 0.0, self.p)

@@ -33,6 +33,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
+from ..stochastic._rewards import need_unit_interval
 from ._adversarial import DrawnArm
 
 __all__ = ["EXP3S"]
@@ -58,8 +59,6 @@ class EXP3S(DrawnArm):
     """Exponential weights for a best arm that changes, and rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, that rewards lie in [0, 1], and the horizon.
-        streams: Random streams of the batch.
         changes: How often the best arm changes up to the horizon, at least 1. Only used in the formula for gamma.
         gamma: Share of the rounds with uniform exploration, in (0, 1]. Default: the formula above.
         alpha: Weight that the arms share in each round, at least 0. Default: 1 / T.
@@ -84,6 +83,7 @@ class EXP3S(DrawnArm):
         check_at_least("alpha", alpha, 0, "leave it out for 1 / T")
         if problem.horizon is None and (gamma is None or alpha is None):
             raise UnsupportedProblem("needs the horizon for its formulas, got none: pass gamma= and alpha=")
+        need_unit_interval(problem)
         super().__init__(problem, streams)
         n_arms, horizon = problem.n_arms, problem.horizon or 1
         rate = n_arms * ((changes + 1) * math.log(n_arms * horizon) + math.e) / ((math.e - 1.0) * horizon)

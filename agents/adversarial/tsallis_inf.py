@@ -37,7 +37,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._adversarial import LossEstimator
+from ._adversarial import LossEstimator, least_loss
 
 __all__ = ["TsallisINF"]
 
@@ -45,20 +45,14 @@ _MOST_STEPS = 50
 
 
 @kernel
-def solve(loss_sum: FloatArray, eta: float, most_steps: int, z: FloatArray, scratch: FloatArray, p: FloatArray) -> None:
+def solve(loss_sum: FloatArray, eta: float, z: FloatArray, p: FloatArray) -> None:
     """Write p and z from the z of the round before."""
     n_arms, size = loss_sum.shape
-    least, total, slope, moving = scratch[0], scratch[1], scratch[2], scratch[3]
-    for b in range(size):
-        least[b] = loss_sum[0, b]
-        moving[b] = 1.0
-    for k in range(1, n_arms):
-        for b in range(size):
-            least[b] = loss_sum[k, b] if loss_sum[k, b] < least[b] else least[b]
+    least, total, slope, moving = least_loss(loss_sum), np.empty(size), np.empty(size), np.ones(size)
     for k in range(n_arms):
         for b in range(size):
             p[k, b] = 0.5 * eta * (loss_sum[k, b] - least[b])  # g, for now
-    for _ in range(most_steps):
+    for _ in range(_MOST_STEPS):
         for b in range(size):
             total[b] = -1.0
             slope[b] = 0.0
@@ -98,8 +92,6 @@ class TsallisINF(LossEstimator):
     """Follow the leader, regularised by Tsallis entropy: best of both worlds, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         estimator: "importance" weighting, or "reduced" variance.
     """
 
@@ -109,7 +101,6 @@ class TsallisINF(LossEstimator):
         super().__init__(problem, streams)
         self.estimator = estimator
         self.z = np.full(streams.size, float(np.sqrt(problem.n_arms)))
-        self._solver_scratch = np.empty((4, streams.size))
 
     def eta(self, t: int) -> float:
         """Learning rate of round t."""
@@ -117,7 +108,7 @@ class TsallisINF(LossEstimator):
 
     def distribution(self, t: int) -> None:
         """Write the probabilities of round t into ``p``."""
-        solve(self.loss_sum, self.eta(t), _MOST_STEPS, self.z, self._solver_scratch, self.p)
+        solve(self.loss_sum, self.eta(t), self.z, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         if self.estimator == "importance":

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Literal
 
 import numpy as np
 
@@ -14,10 +14,20 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import divergence
 
 from .._checks import check_within
+from .._policy import Family
 from ..stochastic._index import update_means
 from ..stochastic._rewards import noise_or_unit_interval
 
-__all__ = ["Identifier", "Threshold", "check_delta", "common_noise", "decide", "practical_evidence"]
+__all__ = [
+    "FixedConfidence",
+    "Identifier",
+    "Threshold",
+    "check_delta",
+    "evidence_between",
+    "leader_of",
+    "practical_evidence",
+    "samples_so_far",
+]
 
 Threshold = Literal["practical", "proved"]
 
@@ -28,39 +38,56 @@ def practical_evidence(samples: float, delta: float) -> float:
     return log((1.0 + log(samples)) / delta)
 
 
-@kernel
-def decide(
-    mean: FloatArray, pulls: FloatArray, sd: float, threshold: float, clearness: FloatArray, answer: IntArray
-) -> None:
-    """Answer where the arm with the largest mean is clearly better than all others: Chernoff's stopping rule.
+@inline
+def evidence_between(p: float, n: float, q: float, u: float, sd: float) -> float:
+    """Evidence that two arms differ, if n rewards have the mean p and u the mean q; 0 while either has none.
 
-    clearness (K, B) is ``pulls[b] kl(mean[b], m) + pulls[a] kl(mean[a], m)`` for the best arm b and every other a, with
-    m the mean of all their rewards; infinite for the best arm, and 0 while either was never played.
+    It is ``n kl(p, m) + u kl(q, m)``, with m the mean of all their rewards.
     """
-    n_arms = mean.shape[0]
-    for i in range(answer.size):
-        if answer[i] >= 0:
+    if n * u == 0.0:
+        return 0.0
+    m = (n * p + u * q) / (n + u)
+    return n * divergence(p, m, sd) + u * divergence(q, m, sd)
+
+
+@inline
+def leader_of(mean: FloatArray, b: int) -> int:
+    """Arm with the largest mean in lane b, the lowest of equals."""
+    best = 0
+    for k in range(1, mean.shape[0]):
+        best = k if mean[k, b] > mean[best, b] else best
+    return best
+
+
+@inline
+def samples_so_far(pulls: FloatArray, b: int) -> float:
+    """Number of rewards of all arms in lane b."""
+    samples = 0.0
+    for k in range(pulls.shape[0]):
+        samples += pulls[k, b]
+    return samples
+
+
+@kernel
+def decide(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer: IntArray) -> None:
+    """Answer where the evidence between the leader and every other arm is more than is needed."""
+    for b in range(answer.size):
+        if answer[b] >= 0:
             continue
-        best, least = 0, np.inf
-        for k in range(1, n_arms):
-            best = k if mean[k, i] > mean[best, i] else best
-        p, n = mean[best, i], pulls[best, i]
-        for k in range(n_arms):
-            q, u = mean[k, i], pulls[k, i]
-            clearness[k, i] = np.inf
+        best, least = leader_of(mean, b), np.inf
+        for k in range(mean.shape[0]):
             if k != best:
-                m = (n * p + u * q) / (n + u) if n + u > 0.0 else p
-                clearness[k, i] = n * divergence(p, m, sd) + u * divergence(q, m, sd) if n * u > 0.0 else 0.0
-                least = clearness[k, i] if clearness[k, i] < least else least
-        if least > threshold:
-            answer[i] = best
+                evidence = evidence_between(mean[best, b], pulls[best, b], mean[k, b], pulls[k, b], sd)
+                least = evidence if evidence < least else least
+        if least > needed:
+            answer[b] = best
 
 
-class Identifier:
+class Identifier(Family):
     """Plays until it knows the best arm.
 
     Attributes:
-        pulls, reward_sum, mean: Of each arm, as in other index policies, (K, B).
+        pulls, reward_sum, mean: Plays, sum of rewards and mean reward of each arm, (K, B).
         recommended: The answer of each replication, -1 while it is undecided, (B,).
     """
 
@@ -72,7 +99,7 @@ class Identifier:
         shape = (self.n_arms, size)
         self.pulls, self.reward_sum, self.mean = zeros(shape), zeros(shape), zeros(shape)
         self.recommended = full(size, -1 if self.n_arms > 1 else 0, np.int64)
-        self._action, self._best = empty(size, np.int64), empty(size)
+        self._action = empty(size, np.int64)
 
     def answer(self) -> IntArray:
         """The arm that each replication recommends, -1 while it is undecided."""
@@ -83,12 +110,30 @@ class Identifier:
         best: IntArray = np.where(self.pulls > 0, self.mean, -np.inf).argmax(axis=0)
         return best
 
-    def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose one arm per replication: int64, shape (B,)."""
-        raise TypeError(f"{type(self).__name__} does not define act(t, context)")
-
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         update_means(self.mean, self.pulls, self.reward_sum, action, feedback.reward)
+
+
+class FixedConfidence(Identifier):
+    """Stops as soon as its answer is right with a given probability.
+
+    Args:
+        delta: Largest probability of a wrong answer.
+        threshold: When to stop: the "proved" rule, or the "practical" one, which takes far fewer samples.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, delta: float, threshold: Threshold) -> None:
+        check_delta(delta)
+        super().__init__(problem, streams)
+        self.delta, self.threshold, self._sd = delta, threshold, common_noise(problem)
+
+    def stop_if_clear(self, t: int) -> None:
+        """Answer by Chernoff's stopping rule, after t samples: `track_and_stop` has the formulas."""
+        if self.threshold == "proved":
+            needed = log(2.0 * t * (self.n_arms - 1) / self.delta)
+        else:
+            needed = practical_evidence(float(t), self.delta)
+        decide(self.mean, self.pulls, self._sd, needed, self.recommended)
 
 
 def check_delta(delta: float) -> None:

@@ -34,7 +34,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least
 from ..stochastic.kl_ucb import kl_ucb_index
-from ._identify import Identifier, Threshold, check_delta, common_noise, practical_evidence
+from ._identify import FixedConfidence, Threshold, leader_of, practical_evidence, samples_so_far
 
 __all__ = ["KLLUCB", "LUCB"]
 
@@ -64,24 +64,6 @@ def complete(pulls: FloatArray, b: int, played: int, pair: IntArray) -> bool:
     return done
 
 
-@inline
-def lead(mean: FloatArray, b: int) -> int:
-    """Arm with the largest mean, the lowest of equals."""
-    best = 0
-    for k in range(1, mean.shape[0]):
-        best = k if mean[k, b] > mean[best, b] else best
-    return best
-
-
-@inline
-def samples_so_far(pulls: FloatArray, b: int) -> float:
-    """Rewards of all arms."""
-    samples = 0.0
-    for k in range(pulls.shape[0]):
-        samples += pulls[k, b]
-    return samples
-
-
 @kernel
 def choose_pair(
     mean: FloatArray, pulls: FloatArray, steps: FloatArray, delta: float, practical: bool, scale: float, epsilon: float,
@@ -97,7 +79,7 @@ def choose_pair(
         proved = log(factor * t * t * t * t)
         evidence = practical_evidence(samples_so_far(pulls, b), delta) if practical else proved
         spread = scale * np.sqrt(0.5 * evidence)
-        best, rival, top = lead(mean, b), -1, -np.inf
+        best, rival, top = leader_of(mean, b), -1, -np.inf
         for k in range(mean.shape[0]):
             bound = mean[k, b] + spread / np.sqrt(pulls[k, b])
             if k != best and bound > top:
@@ -140,7 +122,7 @@ def choose_pair_by_bounds(
             evidence = practical_evidence(samples_so_far(pulls, b), delta)
             for k in range(mean.shape[0]):
                 renew(mean, pulls, evidence, sd, k, b, lower, upper)
-        best, rival = lead(mean, b), -1
+        best, rival = leader_of(mean, b), -1
         for k in range(mean.shape[0]):
             rival = k if k != best and (rival < 0 or upper[k, b] > upper[rival, b]) else rival
         pair[0, b], pair[1, b] = best, rival
@@ -164,15 +146,11 @@ def renew_bounds(
 
 
 @register_agent("lucb", source="Kalyanakrishnan et al. (2012), Sect. 3")
-class LUCB(Identifier):
+class LUCB(FixedConfidence):
     """Finds the best arm by playing the leader and its strongest rival, and stops.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; no randomness is used.
-        delta: Largest probability of a wrong answer.
         epsilon: Arms that are worse by less than this are good enough.
-        threshold: When to stop: the "proved" rule, or the "practical" one, which takes far fewer samples.
     """
 
     def __init__(
@@ -184,11 +162,9 @@ class LUCB(Identifier):
         epsilon: float = 0.0,
         threshold: Threshold = "proved",
     ) -> None:
-        check_delta(delta)
         check_at_least("epsilon", epsilon, 0, "it is a difference of means")
-        super().__init__(problem, streams)
-        self.threshold = threshold
-        self.delta, self.epsilon, self._sd = delta, epsilon, common_noise(problem)
+        super().__init__(problem, streams, delta, threshold)
+        self.epsilon = epsilon
         self.steps = np.full(streams.size, float(problem.n_arms))
         self.pair = np.full((2, streams.size), -1)
 
@@ -210,15 +186,7 @@ class LUCB(Identifier):
 
 @register_agent("kl_lucb", source="Kaufmann and Kalyanakrishnan (2013), Sect. 3; threshold of this project")
 class KLLUCB(LUCB):
-    """LUCB with bounds from the Kullback-Leibler divergence.
-
-    Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; no randomness is used.
-        delta: Largest probability of a wrong answer.
-        epsilon: Arms that are worse by less than this are good enough.
-        threshold: When to stop: the "proved" rule, or the "practical" one, which takes far fewer samples.
-    """
+    """LUCB with bounds from the Kullback-Leibler divergence."""
 
     def __init__(
         self,

@@ -33,11 +33,9 @@ __all__ = ["SequentialHalving", "schedule"]
 
 def schedule(n_arms: int, budget: int) -> list[tuple[int, int]]:
     """Arms and plays of each in every phase."""
-    phases, found, left = math.ceil(math.log2(n_arms)), list[tuple[int, int]](), n_arms
-    for _ in range(phases):
-        found.append((left, budget // (left * phases)))
-        left = math.ceil(left / 2)
-    return found
+    n_phases = math.ceil(math.log2(n_arms))
+    sizes = [math.ceil(n_arms / 2**phase) for phase in range(n_phases)]
+    return [(size, budget // (size * n_phases)) for size in sizes]
 
 
 @register_agent("sequential_halving", source="Karnin, Koren and Somekh (2013), Alg. 2")
@@ -45,8 +43,6 @@ class SequentialHalving(Identifier):
     """Finds the best arm within a budget, dropping half of the arms in each phase.
 
     Args:
-        problem: What the agent may know: the number of arms, and the horizon.
-        streams: Random streams of the batch; no randomness is used.
         budget: Number of samples. Default: the horizon.
         keep_samples: Judge arms by all their samples, not only by those of the phase.
 

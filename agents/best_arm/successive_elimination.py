@@ -28,14 +28,15 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._identify import Identifier, Threshold, check_delta, common_noise, practical_evidence
+from ._identify import FixedConfidence, Threshold, practical_evidence
 
 __all__ = ["SuccessiveElimination"]
 
 
 @kernel
-def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray, fewest: FloatArray) -> None:
-    """Active arm with the fewest pulls, the lowest of equals: pulls and active are (K, B), fewest is scratch (B,)."""
+def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray) -> None:
+    """Active arm with the fewest pulls, the lowest of equals: pulls and active are (K, B)."""
+    fewest = np.empty(action.size)
     for b in range(action.size):
         action[b], fewest[b] = 0, np.inf
     for k in range(pulls.shape[0]):
@@ -47,19 +48,11 @@ def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray, fewest
 
 @kernel
 def eliminate(
-    mean: FloatArray,
-    pulls: FloatArray,
-    active: FloatArray,
-    last: IntArray,
-    factor: float,
-    practical: float,
-    scale: float,
-    answer: IntArray,
-) -> None:
-    """Drop arms where the round of all active ones is complete.
-
-    ``factor`` is c K / delta, and ``practical`` delta where the threshold is, else 0.
-    """
+    mean: FloatArray, pulls: FloatArray, active: FloatArray, last: IntArray,
+    c: float, delta: float, practical: bool, scale: float, answer: IntArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Drop arms where the ``last`` arm (B,) has completed the round of all active ones."""
+    factor = c * mean.shape[0] / delta
     for b in range(answer.size):
         n = pulls[last[b], b]
         best, complete, samples = -np.inf, True, 0.0
@@ -69,7 +62,7 @@ def eliminate(
             best = mean[k, b] if active[k, b] > 0.0 and mean[k, b] > best else best
         if not complete or answer[b] >= 0:
             continue
-        evidence = practical_evidence(samples, practical) if practical > 0.0 else log(factor * n * n)
+        evidence = practical_evidence(samples, delta) if practical else log(factor * n * n)
         width = 2.0 * scale * np.sqrt(evidence / (2.0 * n))
         left, first = 0, 0
         for k in range(mean.shape[0]):
@@ -80,13 +73,10 @@ def eliminate(
 
 
 @register_agent("successive_elimination", source="Even-Dar, Mannor and Mansour (2006), Alg. 3")
-class SuccessiveElimination(Identifier):
+class SuccessiveElimination(FixedConfidence):
     """Finds the best arm by dropping worse ones, and stops.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; no randomness is used.
-        delta: Largest probability of a wrong answer.
         c: Constant of the proved width; [1] uses 4. Any value from 1 on keeps the promise.
         threshold: When to drop an arm: by the "proved" width, or the "practical" one, which takes far fewer samples.
     """
@@ -100,18 +90,16 @@ class SuccessiveElimination(Identifier):
         c: float = 4.0,
         threshold: Threshold = "proved",
     ) -> None:
-        check_delta(delta)
         check_at_least("c", c, 1, "4 is the published one")
-        super().__init__(problem, streams)
-        self._practical = delta if threshold == "practical" else 0.0
-        self._scale, self._factor = 2.0 * common_noise(problem) or 1.0, c * problem.n_arms / delta
+        super().__init__(problem, streams, delta, threshold)
+        self._c = c
         self.active = np.ones_like(self.mean)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        next_in_turn(self.pulls, self.active, self._action, self._best)
+        next_in_turn(self.pulls, self.active, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
-        limits = self._factor, self._practical, self._scale
+        limits = self._c, self.delta, self.threshold == "practical", 2.0 * self._sd or 1.0
         eliminate(self.mean, self.pulls, self.active, action, *limits, self.recommended)

@@ -25,11 +25,9 @@ from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.theory.best_arm import divergence
 
 from .._checks import check_within
-from ._identify import Identifier, Threshold, check_delta, common_noise, decide
-from .track_and_stop import evidence_needed
+from ._identify import FixedConfidence, Threshold, evidence_between
 
 __all__ = ["TopTwoThompson"]
 
@@ -44,23 +42,17 @@ def challenge(mean: FloatArray, pulls: FloatArray, sd: float, coin: FloatArray, 
         p, n = mean[leader, b], pulls[leader, b]
         for k in range(mean.shape[0]):
             q, u = mean[k, b], pulls[k, b]
-            cost = 0.0
-            if n * u > 0.0 and q < p:
-                m = (n * p + u * q) / (n + u)
-                cost = n * divergence(p, m, sd) + u * divergence(q, m, sd)
+            cost = evidence_between(p, n, q, u, sd) if q < p else 0.0
             if k != leader and (cost < least or (cost == least and u < pulls[rival, b])):
                 rival, least = k, cost
         action[b] = rival if rival >= 0 else leader
 
 
 @register_agent("top_two_thompson", source="Russo (2016); Shang et al. (2020), T3C")
-class TopTwoThompson(Identifier):
+class TopTwoThompson(FixedConfidence):
     """Finds the best arm by Thompson sampling with a leader and a challenger, and stops.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
-        delta: Probability of a wrong answer.
         beta: Probability of playing the leader.
         threshold: When to stop: the "practical" or the "proved" rule of `track_and_stop`.
     """
@@ -74,11 +66,9 @@ class TopTwoThompson(Identifier):
         beta: float = 0.5,
         threshold: Threshold = "practical",
     ) -> None:
-        check_delta(delta)
         check_within("beta", beta, "(0, 1)", "it is the share of the leader")
-        super().__init__(problem, streams)
-        self.delta, self.beta, self.threshold, self._sd = delta, beta, threshold, common_noise(problem)
-        self._stream, self.clearness = streams.agent, np.zeros_like(self.mean)
+        super().__init__(problem, streams, delta, threshold)
+        self.beta, self._stream, self._best = beta, streams.agent, np.empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._sd > 0.0:
@@ -93,5 +83,4 @@ class TopTwoThompson(Identifier):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
         if self.n_arms > 1:
-            needed = evidence_needed(self.threshold, t, self.n_arms, self.delta)
-            decide(self.mean, self.pulls, self._sd, needed, self.clearness, self.recommended)
+            self.stop_if_clear(t)

@@ -23,24 +23,17 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.best_arm import optimal_weights
 
-from ._identify import Identifier, Threshold, check_delta, common_noise, decide, practical_evidence
+from ._identify import FixedConfidence, Threshold, samples_so_far
 
-__all__ = ["TrackAndStop", "evidence_needed"]
+__all__ = ["TrackAndStop"]
 
 _PRECISION = 1e-4  # of the weights; one more sample moves the estimates by more
-
-
-def evidence_needed(threshold: Threshold, t: int, n_arms: int, delta: float) -> float:
-    """Evidence with which an agent stops after t samples."""
-    if threshold == "proved":
-        return log(2.0 * t * max(n_arms - 1, 1) / delta)
-    return practical_evidence(float(t), delta)
 
 
 @kernel
@@ -48,9 +41,7 @@ def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
     """The arm that was played too little: pulls and weights are (K, B)."""
     n_arms = pulls.shape[0]
     for b in range(action.size):
-        samples = 0.0  # those whose reward has arrived, else arms with small weights would hardly be played
-        for k in range(n_arms):
-            samples += pulls[k, b]
+        samples = samples_so_far(pulls, b)  # not t: with late rewards, arms of small weight would hardly be played
         fewest, behind, forced = 0, 0, np.sqrt(samples) - 0.5 * n_arms
         for k in range(1, n_arms):
             fewest = k if pulls[k, b] < pulls[fewest, b] else fewest
@@ -60,24 +51,19 @@ def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
 
 
 @register_agent("track_and_stop", source="Garivier and Kaufmann (2016), D-tracking")
-class TrackAndStop(Identifier):
+class TrackAndStop(FixedConfidence):
     """Finds the best arm with as few samples as the lower bound allows, and stops.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; no randomness is used.
-        delta: Probability of a wrong answer.
         threshold: When to stop: the "practical" rule of [1], or the "proved" one, which takes more samples.
     """
 
     def __init__(
         self, problem: Problem, streams: Streams, *, delta: float = 0.05, threshold: Threshold = "practical"
     ) -> None:
-        check_delta(delta)
-        super().__init__(problem, streams)
-        self.delta, self.threshold, self._sd = delta, threshold, common_noise(problem)
+        super().__init__(problem, streams, delta, threshold)
         self.weights = np.full_like(self.mean, 1.0 / problem.n_arms)
-        self.clearness, self._x = np.zeros_like(self.mean), np.empty(problem.n_arms)
+        self._x = np.empty(problem.n_arms)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         track(self.pulls, self.weights, self._action)
@@ -86,6 +72,5 @@ class TrackAndStop(Identifier):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
         if self.n_arms > 1:
-            needed = evidence_needed(self.threshold, t, self.n_arms, self.delta)
-            decide(self.mean, self.pulls, self._sd, needed, self.clearness, self.recommended)
+            self.stop_if_clear(t)
             optimal_weights(self.mean, self._sd, self.recommended, _PRECISION, self._x, self.weights)

@@ -38,8 +38,6 @@ class PrimalDualBwK(BudgetPolicy):
     """The most for the money, at prices that rise with use.
 
     Args:
-        problem: What the agent may know: the budgets, the horizon, and the largest reward.
-        streams: Random streams of the batch.
         c: Exploration constant; 0.5 is that of [2].
 
     Attributes:

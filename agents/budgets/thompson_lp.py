@@ -30,12 +30,7 @@ __all__ = ["ThompsonLP"]
 
 @register_agent("thompson_lp", source="Ferreira et al. (2018)")
 class ThompsonLP(BudgetPolicy):
-    """Thompson sampling that makes its budget last.
-
-    Args:
-        problem: What the agent may know: the budgets, the horizon, and the largest reward.
-        streams: Random streams of the batch.
-    """
+    """Thompson sampling that makes its budget last."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
         sums = np.concatenate([self.paid[None], self.cost])[:, :-1]

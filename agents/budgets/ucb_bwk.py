@@ -30,8 +30,6 @@ class UCBBwK(BudgetPolicy):
     """Optimism that makes its budget last.
 
     Args:
-        problem: What the agent may know: the budgets, the horizon, and the largest reward.
-        streams: Random streams of the batch.
         c: Exploration constant; 0.5 is that of [2].
     """
 

@@ -18,21 +18,22 @@ from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._checks import check_positive, check_within, known_horizon
-from ._packed import cholesky, solve_lower, solve_upper, write_squares
+from ._packed import cholesky, solve, solve_lower, write_squares
 from ._ridge import Ridge
 
 __all__ = ["DiscountedRidge", "discount_for"]
 
 
 @kernel
-def discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray, factor: FloatArray) -> None:
-    """Write gamma for each round since the latest observation, and 1 where there is none now: all (B,)."""
+def discounts(latest: IntArray, t: int, gamma: float, weight: FloatArray) -> FloatArray:
+    """Gamma for each round since the latest observation, and 1 where there is none now: all (B,)."""
+    factor = np.ones(latest.size)
     for b in range(latest.size):
-        factor[b] = 1.0
         if weight[b] > 0.0:
             for _ in range(latest[b], t):
                 factor[b] *= gamma
             latest[b] = t
+    return factor
 
 
 @kernel
@@ -67,32 +68,24 @@ def add(
 
 
 @kernel
-def write_spreads(
-    lower: FloatArray, second: FloatArray, x: FloatArray, u: FloatArray, row: FloatArray, out: FloatArray
-) -> None:
-    """``x' spread x`` of every arm (K, B), as ``u' second u`` with ``u = gram^-1 x``; u (d, B), row (B,) are scratch.
+def write_spreads(lower: FloatArray, second: FloatArray, x: FloatArray, out: FloatArray) -> None:
+    """``x' spread x`` of every arm (K, B), as ``u' second u`` with ``u = gram^-1 x``.
 
     x is (d, K, B) or (d, 1, B), lower and second (M, n, B) with one model for all arms or one for each.
     """
     own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
         m = a * own_model
-        for i in range(x.shape[0]):
-            for b in range(row.size):
-                u[i, b] = x[i, a * own_x, b]
-        solve_lower(lower[m], u)
-        solve_upper(lower[m], u)
-        write_squares(second[m : m + 1], u.reshape((u.shape[0], 1, u.shape[1])), row, out[a : a + 1])
+        u = solve(lower[m], x[:, a * own_x])
+        write_squares(second[m : m + 1], u.reshape((u.shape[0], 1, u.shape[1])), out[a : a + 1])
 
 
 @kernel
-def write_inverse_squares(lower: FloatArray, x: FloatArray, u: FloatArray, out: FloatArray) -> None:
-    """``x' gram^-1 x`` of every arm (K, B), from the factors of the grams; u (d, B) is scratch."""
+def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> None:
+    """``x' gram^-1 x`` of every arm (K, B), from the factors of the grams."""
     own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
-        for i in range(x.shape[0]):
-            for b in range(out.shape[1]):
-                u[i, b] = x[i, a * own_x, b]
+        u = x[:, a * own_x].copy()
         solve_lower(lower[a * own_model], u)
         for b in range(out.shape[1]):
             out[a, b] = 0.0
@@ -102,16 +95,15 @@ def write_inverse_squares(lower: FloatArray, x: FloatArray, u: FloatArray, out: 
 
 
 @kernel
-def multiply_lower(lower: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """Product of a lower triangular matrix (n, B) and a vector: x and out are (d, B)."""
-    p = 0
+def lower_product(lower: FloatArray, x: FloatArray) -> FloatArray:
+    """Product (d, B) of a lower triangular matrix (n, B) and a vector (d, B)."""
+    out, p = np.zeros(x.shape), 0
     for i in range(x.shape[0]):
-        for b in range(x.shape[1]):
-            out[i, b] = 0.0
         for j in range(i + 1):
             for b in range(x.shape[1]):
                 out[i, b] += lower[p, b] * x[j, b]
             p += 1
+    return out
 
 
 class DiscountedRidge(Ridge):
@@ -127,41 +119,35 @@ class DiscountedRidge(Ridge):
         super().__init__(n_models, n_features, size, ridge)
         self.second, self.lower = self.gram.copy(), np.sqrt(self.gram)
         self.gamma = 1.0
-        self.latest, self._factor = np.zeros(size, dtype=np.int64), np.ones(size)
+        self.latest = np.zeros(size, dtype=np.int64)
 
     def learn(self, t: int, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
         """Forget a little, and absorb one observation in the model of each lane whose weight is 1 and not 0."""
-        discounts(self.latest, t, self.gamma, weight, self._factor)
-        self.moment *= self._factor
+        factor = discounts(self.latest, t, self.gamma, weight)
+        self.moment *= factor
         for gram, second in zip(self.gram, self.second, strict=True):
-            fade(gram, self.d, self.ridge, self._factor)
-            fade(second, self.d, self.ridge, self._factor * self._factor)
+            fade(gram, self.d, self.ridge, factor)
+            fade(second, self.d, self.ridge, factor * factor)
         add(self.gram, self.second, self.moment, model, x, reward, weight)
         for m, gram in enumerate(self.gram):
             cholesky(gram, self.d, self.ridge, self.lower[m])
-            theta = self.moment[:, m].copy()
-            solve_lower(self.lower[m], theta)
-            solve_upper(self.lower[m], theta)
-            self.theta[:, m] = theta
+            self.theta[:, m] = solve(self.lower[m], self.moment[:, m])
 
     def squares(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' gram^-1 x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
-        write_inverse_squares(self.lower, x, self._u, out)
+        write_inverse_squares(self.lower, x, out)
 
     def spreads(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' spread x``, in the same way."""
-        write_spreads(self.lower, self.second, x, self._u, self._row, out)
+        write_spreads(self.lower, self.second, x, out)
 
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
         """Draw every model's parameter from N(theta, v^2 spread) for round t: (d, M, B)."""
         out, factor = self.theta.copy(), empty(self.gram[0].shape)
-        normals = stream.normals(t, out[..., 0].size).reshape(-1, *self._u.shape)
+        normals = stream.normals(t, self.dimension).reshape(len(self.gram), self.d, -1)
         for m, z in enumerate(normals):
             cholesky(self.second[m], self.d, self.ridge, factor)
-            multiply_lower(factor, z, self._u)
-            solve_lower(self.lower[m], self._u)
-            solve_upper(self.lower[m], self._u)
-            out[:, m] += v * self._u
+            out[:, m] += v * solve(self.lower[m], lower_product(factor, z))
         return out
 
 

@@ -4,7 +4,6 @@ An agent is little more than how it scores the arms:
 
     class LinUCB(LinearPolicy):
         def score(self, t, x, out): means + alpha * widths
-
 """
 
 from __future__ import annotations
@@ -17,11 +16,12 @@ from numpy.typing import NDArray
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import inner_products, kernel
-from bandits.numerics.streams import Stream, Streams
+from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least
-from ..stochastic._index import Tie, play_largest
+from .._policy import ScorePolicy
+from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._context import known_context
 from ._packed import take
@@ -29,14 +29,11 @@ from ._ridge import Ridge
 
 __all__ = [
     "LinearPolicy",
-    "add_widths",
     "feature_length",
     "features_of_arms",
     "models_of",
     "parameter_length",
-    "play_best",
     "prior_of",
-    "ridge_of",
 ]
 
 _FLAT = 1e-6  # share of the usual ridge where means can be of any size
@@ -53,9 +50,7 @@ def add_widths(squares: FloatArray, factor: FloatArray, scores: FloatArray) -> N
 def models_of(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
     """What is known of the contexts, and the number of models: one for all arms, or one for each.
 
-    Args:
-        problem: What the agent may know.
-        disjoint: One model for each arm; None for where all arms have the same features.
+    If ``disjoint`` is None, each arm has a model where all arms have the same features.
 
     Raises:
         UnsupportedProblem: There is no context, or one model would not tell the arms apart.
@@ -76,14 +71,14 @@ def features_of_arms(context: FloatArray) -> FloatArray:
     return context if context.ndim == 3 else context[:, None]
 
 
-def ridge_of(context: Context, given: float | None, noise: NoiseLevel | None = None) -> float:
+def ridge_of(context: Context, ridge: float | None, noise: NoiseLevel | None = None) -> float:
     """Lambda: as given, else 1, or L^2 where features are known to be shorter than 1.
 
     With 1, a regression on short features would trust its prior for long, and an optimist see no need to explore. Where
     the noise level is learnt, means may be far larger than it: the default is a millionth then.
     """
-    usual = _unit(context) ** 2 if given is None else given
-    return usual * _FLAT if given is None and noise is not None and noise.learnt else usual
+    usual = _unit(context) ** 2 if ridge is None else ridge
+    return usual * _FLAT if ridge is None and noise is not None and noise.learnt else usual
 
 
 def _unit(context: Context) -> float:
@@ -92,14 +87,14 @@ def _unit(context: Context) -> float:
     return length if length and 1e-100 < length < 1 else 1.0
 
 
-def parameter_length(problem: Problem, given: float | None) -> float:
+def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
     """S, the length of a parameter: as given, else as known, else M / L.
 
     M is the largest size of a reward, and L that of the features; 1 if they are larger or unknown.
     """
-    check_at_least("parameter_norm", given, 0, "it bounds the parameter's length")
+    check_at_least("parameter_norm", parameter_norm, 0, "it bounds the parameter's length")
     context = known_context(problem)
-    known = context.parameter_norm if given is None else given
+    known = context.parameter_norm if parameter_norm is None else parameter_norm
     largest = max(map(abs, problem.reward_range or (1.0,))) or 1.0
     return min(largest, 1.0) / _unit(context) if known is None else known
 
@@ -122,38 +117,26 @@ def prior_of(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[
     return level, ridge
 
 
-def feature_length(context: Context, given: float | None) -> float:
+def feature_length(context: Context, feature_norm: float | None) -> float:
     """L, the length of an arm's features: as given, else as known."""
-    length = context.feature_norm if given is None else given
+    length = context.feature_norm if feature_norm is None else feature_norm
     if length is None:
         raise UnsupportedProblem("needs a bound on the features, and the environment knows none: give feature_norm=")
     check_at_least("feature_norm", length, 0)
     return length
 
 
-def play_best(
-    problem: Problem, tie: Stream | None, t: int, scores: FloatArray, action: IntArray, score: FloatArray
-) -> IntArray:
-    """`play_largest`, and refuse scores that are not numbers: features can be anything."""
-    play_largest(problem, tie, t, scores, action, score)
-    if np.isnan(score).any():
-        raise FloatingPointError(
-            "a score is not a number: take out NaN and infinite features and rewards, and scale large ones"
-        )
-    return action
+class LinearPolicy(ScorePolicy):
+    """Plays the arm with the largest score, and regresses rewards on features.
 
-
-class LinearPolicy:
-    """Play the arm with the largest score, and regress rewards on features.
+    A subclass passes ``noise`` if it uses the noise level, which it makes from its parameter ``scale``, and ``copies``
+    to keep several of each regression.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch.
-        ridge: Lambda, the weight of the prior; None takes that of `ridge_of`.
-        disjoint: One parameter per arm; None for where all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
-        copies: Keep so many of each regression.
-        noise: Noise level, if the agent uses one.
+        scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
+            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
+        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
+        disjoint: One parameter per arm. Default: only if all arms have the same features.
 
     Attributes:
         models: The regressions, one for all arms or one for each.
@@ -177,31 +160,35 @@ class LinearPolicy:
         copies: int = 1,
         noise: NoiseLevel | None = None,
     ) -> None:
+        super().__init__(problem, streams, tie)
         self.context, n_models = models_of(problem, disjoint)
         self.n_arms, size, d = problem.n_arms, streams.size, self.context.n_features
         self.models = self.regression(copies * n_models, d, size, ridge_of(self.context, ridge, noise))
         if noise is not None and noise.learnt:
             self.noise, noise.ridge = noise, self.models.ridge
-        self._problem, self._tie = problem, streams.ties if tie == "random" else None
         self._x = empty((d, 1, size))
-        self._chosen, self._ones = empty((d, size)), np.ones(size)
+        self._chosen, self._ones, self._factor = empty((d, size)), np.ones(size), empty(size)
         self._scores, self._squares = empty((self.n_arms, size)), empty((self.n_arms, size))
-        self._action, self._best = empty(size, np.int64), empty(size)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the predicted mean of every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
         inner_products(x, self.models.theta, out)
 
-    def optimistic(self, x: FloatArray, factor: FloatArray, out: FloatArray) -> None:
-        """Write ``x' theta + factor * sqrt(x' V^-1 x)`` for every arm: factor is (B,)."""
+    def squared_widths(self, x: FloatArray, out: FloatArray) -> None:
+        """Write ``x' V^-1 x`` for every arm."""
+        self.models.squares(x, out)
+
+    def optimistic(self, x: FloatArray, factor: float | FloatArray, out: FloatArray) -> None:
+        """Write ``x' theta + factor * width`` for every arm: factor is one number, or (B,)."""
+        self._factor[:] = factor
         inner_products(x, self.models.theta, out)
-        self.models.squares(x, self._squares)
-        add_widths(self._squares, factor, out)
+        self.squared_widths(x, self._squares)
+        add_widths(self._squares, self._factor, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = features_of_arms(context)
         self.score(t, self._x, self._scores)
-        return play_best(self._problem, self._tie, t, self._scores, self._action, self._best)
+        return self.largest_number(t, self._scores)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self._see(t, action, feedback.reward, self._ones)
@@ -213,9 +200,9 @@ class LinearPolicy:
     def _see(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         if self.noise is not None:
             self.noise.see(reward, weight > 0.0)
+        take(self._x, action, self._chosen)
         self.learn(t, action, reward, weight)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
-        """Absorb one observation in each lane, where its weight is 1 and not 0."""
-        take(self._x, action, self._chosen)
+        """Absorb the features ``_chosen`` (d, B) and the reward of each lane, where its weight is 1 and not 0."""
         self.models.learn(t, action, self._chosen, reward, weight)

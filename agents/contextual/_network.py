@@ -12,6 +12,8 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+import numpy as np
+
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Stream
@@ -36,26 +38,24 @@ def activate(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
 
 @kernel
 def descend(
-    inner: FloatArray, outer: FloatArray, x: FloatArray, model: IntArray, reward: FloatArray, rate: float,
-    units: FloatArray, square: FloatArray, step: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Take a step on each observation: x is (d, n, B), model and reward (n, B).
-
-    ``units`` (h, B), ``square`` and ``step`` (B,) are scratch.
-    """
+    inner: FloatArray, outer: FloatArray, x: FloatArray, model: IntArray, reward: FloatArray, rate: float
+) -> None:
+    """Take a step on each observation: x is (d, n, B), model and reward (n, B)."""
+    size = x.shape[2]
+    units, square, step = np.empty((inner.shape[0], size)), np.empty(size), np.empty(size)
     for at in range(x.shape[1]):
-        for b in range(square.size):
+        for b in range(size):
             square[b] = 0.0
         for i in range(x.shape[0]):
-            for b in range(square.size):
+            for b in range(size):
                 square[b] += x[i, at, b] * x[i, at, b]
         for j in range(units.shape[0]):
-            for b in range(square.size):
+            for b in range(size):
                 units[j, b] = 0.0
             for i in range(x.shape[0]):
-                for b in range(square.size):
+                for b in range(size):
                     units[j, b] += inner[j, i, b] * x[i, at, b]
-        for b in range(square.size):
+        for b in range(size):
             prediction, slope = 0.0, 1e-12  # the slope is the squared length of the gradient
             for j in range(units.shape[0]):
                 unit, weight = units[j, b] if units[j, b] > 0.0 else 0.0, outer[j, model[at, b], b]
@@ -63,12 +63,12 @@ def descend(
                 slope += unit * unit + (weight * weight * square[b] if unit > 0.0 else 0.0)
             step[b] = rate * (reward[at, b] - prediction) / slope
         for j in range(units.shape[0]):
-            for b in range(square.size):
+            for b in range(size):
                 m, unit = model[at, b], units[j, b] if units[j, b] > 0.0 else 0.0
                 square[b] = step[b] * outer[j, m, b] if unit > 0.0 else 0.0
                 outer[j, m, b] += step[b] * unit
             for i in range(x.shape[0]):
-                for b in range(square.size):
+                for b in range(size):
                     inner[j, i, b] += square[b] * x[i, at, b]
 
 
@@ -91,19 +91,13 @@ class Network(NamedTuple):
 
     def learn(self, x: FloatArray, model: IntArray, reward: FloatArray, rate: float) -> None:
         """Go once through n observations in each lane: x is (d, n, B), model and reward are (n, B)."""
-        units, size = empty(self.inner[:, 0].shape), reward.shape[1]
-        descend(self.inner, self.outer, x, model, reward, rate, units, empty(size), empty(size))
+        descend(self.inner, self.outer, x, model, reward, rate)
 
 
 def first_network(n_features: int, length: float, n_models: int, n_units: int, stream: Stream) -> Network:
-    """Draw weights: normal, and such that the units of features of the given length are about 1.
+    """Draw the weights for d features, M predictions and h hidden units.
 
-    Args:
-        n_features: Number of features d.
-        length: Usual length of a vector of features.
-        n_models: Number of predictions M.
-        n_units: Number of hidden units h.
-        stream: Source of the random numbers.
+    They are normal, and such that the units are about 1 for features of the usual ``length``.
     """
     normals = stream.normals(0, n_units * (n_features + n_models))
     inner = math.sqrt(2.0) / length * normals[: n_units * n_features]

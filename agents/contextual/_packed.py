@@ -17,9 +17,9 @@ __all__ = [
     "cholesky",
     "invert_factor",
     "log_determinant",
-    "multiply",
     "put",
     "sherman_morrison",
+    "solve",
     "solve_lower",
     "solve_upper",
     "take",
@@ -60,12 +60,10 @@ def add_observation(
 
 
 @kernel
-def multiply(packed: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """Product of a symmetric matrix (n, B) and a vector: x and out are (d, B)."""
-    p = 0
+def product(packed: FloatArray, x: FloatArray) -> FloatArray:
+    """Product (d, B) of a symmetric matrix (n, B) and a vector (d, B)."""
+    out, p = np.zeros(x.shape), 0
     for i in range(x.shape[0]):
-        for b in range(x.shape[1]):
-            out[i, b] = 0.0
         for j in range(i):
             for b in range(x.shape[1]):
                 out[i, b] += packed[p, b] * x[j, b]
@@ -74,30 +72,19 @@ def multiply(packed: FloatArray, x: FloatArray, out: FloatArray) -> None:
         for b in range(x.shape[1]):
             out[i, b] += packed[p, b] * x[i, b]
         p += 1
+    return out
 
 
 @kernel
 def sherman_morrison(
-    inverse: FloatArray,
-    theta: FloatArray,
-    log_det: FloatArray,
-    x: FloatArray,
-    u: FloatArray,
-    reward: FloatArray,
-    weight: FloatArray,
-    gain: FloatArray,
-    residual: FloatArray,
+    inverse: FloatArray, theta: FloatArray, log_det: FloatArray, x: FloatArray, reward: FloatArray, weight: FloatArray
 ) -> None:
-    """Absorb an observation, given u = inverse x.
+    """Absorb an observation: inverse is (n, B), theta and x are (d, B), the rest is (B,).
 
-        gain = w / (1 + w x'u)
-        inverse -= gain u u',    theta += gain (r - x'theta) u,    log_det += log(1 + w x'u)
-
-    inverse is (n, B); theta, x and u are (d, B); the rest is (B,), gain and residual being scratch.
+    u = inverse x,    gain = w / (1 + w x'u)
+    inverse -= gain u u',    theta += gain (r - x'theta) u,    log_det += log(1 + w x'u)
     """
-    for b in range(reward.size):
-        gain[b] = 0.0
-        residual[b] = reward[b]
+    u, gain, residual = product(inverse, x), np.zeros(reward.size), reward.astype(np.float64)
     for i in range(x.shape[0]):
         for b in range(reward.size):
             gain[b] += x[i, b] * u[i, b]
@@ -168,6 +155,15 @@ def solve_upper(lower: FloatArray, right: FloatArray) -> None:
 
 
 @kernel
+def solve(lower: FloatArray, right: FloatArray) -> FloatArray:
+    """The solution (d, B) of ``lower lower' y = right``."""
+    y = right.copy()
+    solve_lower(lower, y)
+    solve_upper(lower, y)
+    return y
+
+
+@kernel
 def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
     """Inverse of ``lower lower'`` into inverse (n, B); lower is overwritten by its own inverse."""
     for j in range(d):
@@ -205,12 +201,13 @@ def log_determinant(lower: FloatArray, d: int, ridge: float, out: FloatArray) ->
 
 
 @kernel
-def write_squares(inverse: FloatArray, x: FloatArray, row: FloatArray, out: FloatArray) -> None:
-    """Squared widths ``x' inverse x`` of every arm (K, B), at least 0; row is scratch (B,).
+def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
+    """Squared widths ``x' inverse x`` of every arm (K, B), at least 0.
 
     x is (d, K, B) or (d, 1, B), and inverse (M, n, B) with one model for all arms or one for each.
     """
     own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if inverse.shape[0] > 1 else 0
+    row = np.empty(out.shape[1])
     for a in range(out.shape[0]):
         k, m, p = a * own_x, a * own_model, 0
         for b in range(row.size):

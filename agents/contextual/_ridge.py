@@ -26,9 +26,9 @@ from ._packed import (
     cholesky,
     invert_factor,
     log_determinant,
-    multiply,
     put,
     sherman_morrison,
+    solve,
     solve_lower,
     solve_upper,
     take,
@@ -41,13 +41,7 @@ REFRESH = 1000  # rounds between factorisations
 
 
 class Ridge:
-    """M ridge regressions in each of B lanes.
-
-    Args:
-        n_models: M.
-        n_features: d.
-        size: B.
-        ridge: Lambda, positive: the prior's weight.
+    """M ridge regressions of d features in each of B lanes; ``ridge`` is lambda, the weight of the prior.
 
     Attributes:
         gram, inverse: Packed lower triangles, shape (M, n, B).
@@ -64,8 +58,12 @@ class Ridge:
         self.gram[:, diagonal], self.inverse[:, diagonal] = ridge, 1.0 / ridge
         self.moment, self.theta = zeros((n_features, n_models, size)), zeros((n_features, n_models, size))
         self.log_det = zeros((n_models, size))
-        self._u, self._row, self._residual = empty((n_features, size)), empty(size), empty(size)
         self._taken = [empty((table.shape[0], size)) for table in self._tables] if n_models > 1 else []
+
+    @property
+    def dimension(self) -> int:
+        """Number of parameters of all models, d M."""
+        return self.d * len(self.gram)
 
     @property
     def _tables(self) -> list[FloatArray]:
@@ -76,8 +74,7 @@ class Ridge:
         """Absorb one observation in the model of each lane: x is (d, B), the rest is (B,)."""
         gram, moment, inverse, theta, log_det = self._take(5, model)
         add_observation(gram, moment, x, reward, weight)
-        multiply(inverse, x, self._u)
-        sherman_morrison(inverse, theta, log_det[0], x, self._u, reward, weight, self._row, self._residual)
+        sherman_morrison(inverse, theta, log_det[0], x, reward, weight)
         self._put(5, model)
 
     def learn(self, t: int, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
@@ -85,16 +82,16 @@ class Ridge:
         self.absorb(model, x, reward, weight)
         self.refresh(t, weight)
 
-    def _take(self, count: int, model: IntArray) -> list[FloatArray]:
-        """State of each lane's model, the first ``count`` tables: a view where there is one model, else a copy."""
+    def _take(self, n_tables: int, model: IntArray) -> list[FloatArray]:
+        """State of each lane's model, the first ``n_tables``: a view where there is one model, else a copy."""
         if self.log_det.shape[0] == 1:
-            return [table[:, 0] for table in self._tables[:count]]
-        for table, taken in zip(self._tables[:count], self._taken, strict=False):
+            return [table[:, 0] for table in self._tables[:n_tables]]
+        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
             take(table, model, taken)
-        return self._taken[:count]
+        return self._taken[:n_tables]
 
-    def _put(self, count: int, model: IntArray) -> None:
-        for table, taken in zip(self._tables[:count], self._taken, strict=False):
+    def _put(self, n_tables: int, model: IntArray) -> None:
+        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
             put(taken, model, table)
 
     def refresh(self, t: int, weight: FloatArray | None = None) -> None:
@@ -103,22 +100,19 @@ class Ridge:
             return
         others = np.flatnonzero(np.zeros(0) if weight is None else weight == 0.0)
         tables = self.inverse, self.theta, self.log_det
-        kept = [table[..., others] for table in tables]
+        unchanged = [table[..., others] for table in tables]
         lower = empty(self.gram[0].shape)
         for m, gram in enumerate(self.gram):
             cholesky(gram, self.d, self.ridge, lower)
-            theta = self.moment[:, m].copy()
-            solve_lower(lower, theta)
-            solve_upper(lower, theta)
-            self.theta[:, m] = theta
+            self.theta[:, m] = solve(lower, self.moment[:, m])
             log_determinant(lower, self.d, self.ridge, self.log_det[m])
             invert_factor(lower, self.d, self.inverse[m])
-        for table, values in zip(tables, kept, strict=True):
+        for table, values in zip(tables, unchanged, strict=True):
             table[..., others] = values
 
     def squares(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' inverse x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
-        write_squares(self.inverse, x, self._row, out)
+        write_squares(self.inverse, x, out)
 
 
 class Posterior(Ridge):
@@ -153,8 +147,7 @@ class Posterior(Ridge):
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
         """Draw every model's parameter (d, M, B) for round t, or return it again to an agent that is asked again."""
         if self._drawn != (now := [t, int(stream.key.first)]):
-            d, n_models, _ = self.theta.shape
-            self.draw(v * stream.normals(t, d * n_models), self._sample)
+            self.draw(v * stream.normals(t, self.dimension), self._sample)
             self._drawn = now
         return self._sample
 

@@ -7,7 +7,7 @@ counts as 1 while it learns: see `_network`.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -16,13 +16,17 @@ from numpy.typing import NDArray
 from bandits.numerics.arrays import full, zeros
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, FloatArray, IntArray
+from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least, check_within
+from .._policy import ScorePolicy
+from ..stochastic._index import Tie
+from ._linear import models_of
 from ._network import Network, first_network
-from ._ridge import Posterior
+from ._packed import take
+from ._ridge import Posterior, check_ridge
 
-__all__ = ["Lesson", "TrainedNetwork"]
+__all__ = ["NeuralPolicy"]
 
 _LEAST = 20  # observations between two trainings, at least
 _TOGETHER = 32  # replications that are trained at once: the units of all their observations take memory
@@ -46,8 +50,8 @@ class Lesson(NamedTuple):
     """What some lanes were just trained on: n observations each.
 
     Attributes:
-        lanes: Which, (L,).
-        network: Theirs.
+        lanes: The lanes, (L,).
+        network: Their networks.
         x: Features, (d, n, L).
         model: Which prediction was wanted, (n, L).
         reward: What it should have been, (n, L).
@@ -69,16 +73,7 @@ class Lesson(NamedTuple):
 
 
 class TrainedNetwork:
-    """A network, and what it learns from.
-
-    Args:
-        context: What is known of the features.
-        n_models: Number of predictions.
-        streams: Random streams of the batch; the first weights are drawn from ``agent``.
-        units: Number of hidden units.
-        passes: How often each training goes through the observations.
-        rate: Share of its error that a step takes away.
-        memory: How many of the last observations are kept.
+    """A network with ``n_models`` predictions, and what it learns from. `NeuralPolicy` explains the parameters.
 
     Attributes:
         network: It predicts rewards in units of ``unit``.
@@ -109,14 +104,8 @@ class TrainedNetwork:
     def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: NDArray[np.bool_]) -> Iterator[Lesson]:
         """Remember an observation where ``seen`` is true, and train the networks for which it is time.
 
-        Args:
-            x: Features with the constant, (d, B).
-            model: Which prediction it belongs to, (B,).
-            reward: The reward, (B,).
-            seen: Where there is one, (B,).
-
-        Yields:
-            What was trained on what.
+        x (d, B) has the features with the constant, and ``model`` (B,) says which prediction the reward belongs to.
+        Yields the networks that were trained, with their observations.
         """
         lanes = np.flatnonzero(seen)
         features, models, rewards = self.seen
@@ -124,16 +113,16 @@ class TrainedNetwork:
         features[:, at, lanes], models[at, lanes], rewards[at, lanes] = x[:, lanes], model[lanes], reward[lanes]
         self.count[lanes] += 1
         due = lanes[self.count[lanes] == self.next[lanes]]
-        for count in np.unique(self.count[due]):
-            alike = due[self.count[due] == count]
+        for n in np.unique(self.count[due]):
+            alike = due[self.count[due] == n]
             for start in range(0, alike.size, _TOGETHER):
-                yield self._train(alike[start : start + _TOGETHER], int(count))
+                yield self._train(alike[start : start + _TOGETHER], int(n))
 
-    def _train(self, lanes: IntArray, count: int) -> Lesson:
-        """Train the networks of replications with equally many observations."""
-        self.next[lanes] += max(_LEAST, count // 10)
+    def _train(self, lanes: IntArray, n: int) -> Lesson:
+        """Train the networks of replications that have n observations each."""
+        self.next[lanes] += max(_LEAST, n // 10)
         network = Network(*(np.take(table, lanes, axis=-1) for table in self.network))
-        x, model, reward = (np.take(table[..., :count, :], lanes, axis=-1) for table in self.seen)
+        x, model, reward = (np.take(table[..., :n, :], lanes, axis=-1) for table in self.seen)
         unit = np.maximum(self.unit[lanes], power_of_two(np.abs(reward).max(axis=0)))
         network.outer[:] *= self.unit[lanes] / unit
         self.unit[lanes] = unit
@@ -142,6 +131,40 @@ class TrainedNetwork:
         for table, values in zip(self.network, network, strict=True):
             table[..., lanes] = values
         return Lesson(lanes, network, x, model, reward)
+
+
+class NeuralPolicy(ScorePolicy):
+    """Plays by a network that is trained on what it has seen. A subclass defines `act` and ``update_some``.
+
+    Args:
+        units: Number of hidden units.
+        passes: How often each training goes through the observations.
+        rate: Share of the error that one training step removes.
+        memory: How many of the last observations are kept; each training forgets the others.
+        ridge: Lambda, the weight of the prior.
+        disjoint: Separate outer weights for every arm. Default: only if all arms have the same features.
+    """
+
+    leaves_out_arms = True
+    update_some: Callable[[int, IntArray, Feedback, NDArray[np.bool_]], None]
+
+    def __init__(
+        self, problem: Problem, streams: Streams, ridge: float, disjoint: bool | None, tie: Tie, **training: Any
+    ) -> None:
+        check_ridge(ridge)
+        super().__init__(problem, streams, tie)
+        context, self._n_models = models_of(problem, disjoint)
+        self.trained, self._ridge = TrainedNetwork(context, self._n_models, streams, **training), ridge
+        d, size = context.n_features + 1, streams.size
+        self._x, self._chosen = zeros((d, 1, size)), zeros((d, size))
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
+
+    def _observation(self, action: IntArray) -> tuple[FloatArray, IntArray]:
+        """Features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
+        take(self._x, action, self._chosen)
+        return self._chosen, action if self._n_models > 1 else np.zeros_like(action)
 
 
 def power_of_two(x: FloatArray) -> FloatArray:

@@ -40,13 +40,13 @@ POISSON = np.array([0.36787944117144233 * sum(1 / math.factorial(i) for i in ran
 
 
 @kernel
-def resample(uniform: FloatArray, thresholds: FloatArray, weight: FloatArray) -> None:
-    """How many thresholds lie at or below the uniform: uniform and weight are (B,)."""
-    for b in range(uniform.size):
-        weight[b] = 0.0
+def resample(uniform: FloatArray, thresholds: FloatArray) -> FloatArray:
+    """How many thresholds lie at or below the uniform: (B,) to (B,)."""
+    weight = np.zeros(uniform.size)
     for i in range(thresholds.size):
         for b in range(uniform.size):
             weight[b] += 1.0 if uniform[b] >= thresholds[i] else 0.0
+    return weight
 
 
 @register_agent("bootstrapped_linear", source="Eckles and Kaptein (2014)")
@@ -54,15 +54,10 @@ class BootstrappedLinear(LinearPolicy):
     """Greedy play on one of J bootstrapped regressions, drawn in every round.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch; it draws from ``agent``.
         replicates: J, the number of regressions.
         weights: How often an observation counts: "double_or_nothing" or "poisson".
         prior_sd: Standard deviation of the random parameter towards which each regression is pulled. Default: the
             length of the parameter. If that is unknown, it is 1, or the largest size of a reward if that is less.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal predictions play the "first" arm, or a "random" one.
     """
 
     def __init__(
@@ -87,9 +82,7 @@ class BootstrappedLinear(LinearPolicy):
         self.models.theta[:] = prior_sd * streams.agent.normals(0, d * n).reshape(d, n, streams.size)
         self.models.moment[:] = self.models.ridge * self.models.theta
         self._thresholds = POISSON if weights == "poisson" else DOUBLE_OR_NOTHING
-        self._stream = streams.agent
         self._theta = np.empty((self._per_replicate, d, streams.size))
-        self._counts, self._weight = np.empty((replicates, streams.size)), np.empty(streams.size)
         self._round, self._turn = 0, 0  # rewards that arrive in one round have turns
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
@@ -101,14 +94,10 @@ class BootstrappedLinear(LinearPolicy):
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Absorb one observation in each lane, in every regression as often as it drew."""
-        take(self._x, action, self._chosen)
         own = action if self._per_replicate > 1 else np.zeros_like(action)
         self._round, self._turn = t, self._turn + 1 if t == self._round else 0
-        if self._turn == 0:
-            self._stream.uniforms(t, self.replicates, self._counts)
-        else:
-            self._counts[:] = self._stream.uniforms(t, (self._turn + 1) * self.replicates)[-self.replicates :]
-        for j in range(self.replicates):
-            resample(self._counts[j], self._thresholds, self._weight)
-            self.models.absorb(own + j * self._per_replicate, self._chosen, reward, self._weight * weight)
+        uniforms = self._stream.uniforms(t, (self._turn + 1) * self.replicates)[-self.replicates :]
+        for j, uniform in enumerate(uniforms):
+            times = resample(uniform, self._thresholds)
+            self.models.absorb(own + j * self._per_replicate, self._chosen, reward, times * weight)
         self.models.refresh(t, weight)

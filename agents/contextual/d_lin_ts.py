@@ -14,8 +14,6 @@ References:
 
 from __future__ import annotations
 
-import math
-
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
@@ -34,16 +32,10 @@ class DLinTS(LinearPolicy):
     """Thompson sampling with a linear model that discounts the past, for tastes that change.
 
     Args:
-        problem: What the agent may know, with the horizon.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
         gamma: Discount per round, in (0, 1]. Default: the formula of `d_linucb`.
         variation: Total change of the parameter up to the horizon. Only that formula uses it.
-        scale: R, the standard deviation of the noise. Default: the largest known noise level, or half the width of the
-            rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
         ridge: Lambda, the weight of the prior. Default: ``min(1, d (R / S)^2)``. S is the length of the parameter, 1 if
             unknown, and R is at least S / 1000.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
 
     uses_horizon = True
@@ -65,8 +57,7 @@ class DLinTS(LinearPolicy):
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
-        self.models.gamma = discount_for(problem, math.prod(self.models.theta.shape[:2]), variation, gamma)
-        self._stream = streams.agent
+        self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the mean of every arm under the sample."""

@@ -29,9 +29,7 @@ from __future__ import annotations
 
 import math
 
-import numpy as np
-
-from bandits.numerics.kernels import inner_products, log, power
+from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
@@ -40,7 +38,7 @@ from .._checks import check_at_least, check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._discounted import DiscountedRidge, discount_for
-from ._linear import LinearPolicy, add_widths, feature_length, parameter_length
+from ._linear import LinearPolicy, feature_length, parameter_length
 
 __all__ = ["DLinUCB"]
 
@@ -50,20 +48,13 @@ class DLinUCB(LinearPolicy):
     """LinUCB that discounts the past, for tastes that change.
 
     Args:
-        problem: What the agent may know, with the horizon.
-        streams: Random streams of the batch.
         gamma: Discount per round, in (0, 1]. Default: the formula above.
         variation: Total change of the parameter up to the horizon. Only that formula uses it.
         alpha: Factor of the widths; the proof has 1.
         delta: Probability that an interval fails.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
-            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
         parameter_norm: S, the length of the parameter (of each arm's, if disjoint). Default: the environment's value,
             or 1, or the largest size of a reward if that is less.
         feature_norm: L, the length of the features. Default: the environment's value.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     uses_horizon = True
@@ -90,25 +81,24 @@ class DLinUCB(LinearPolicy):
         check_at_least("alpha", alpha, 0, "it weighs the widths")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
-        n_models = self.models.theta.shape[1]
-        self._dimension = self.context.n_features * n_models
-        self.gamma = self.models.gamma = discount_for(problem, self._dimension, variation, gamma)
+        dimension, n_models = self.models.dimension, len(self.models.gram)
+        self.gamma = self.models.gamma = discount_for(problem, dimension, variation, gamma)
         self.alpha, self.scale = alpha, noise.level
         self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)
         self._log_failure = -log(delta)
-        self._growth = feature_length(self.context, feature_norm) ** 2 / (self._dimension * self.models.ridge)
-        self._factor = np.empty(streams.size)
+        self._growth = feature_length(self.context, feature_norm) ** 2 / (dimension * self.models.ridge)
 
     def beta(self, t: int) -> float | FloatArray:
         """Radius of the ellipsoid in round t, one or (B,)."""
         square = self.gamma * self.gamma
         rounds = (1.0 - power(square, t - 1.0)) / (1.0 - square) if square < 1.0 else t - 1.0
-        spread = self._dimension * log(1.0 + self._growth * rounds)
+        spread = self.models.dimension * log(1.0 + self._growth * rounds)
         return self._offset + self.scale * math.sqrt(2.0 * self._log_failure + spread)
+
+    def squared_widths(self, x: FloatArray, out: FloatArray) -> None:
+        """Write ``x' spread x`` for every arm."""
+        self.models.spreads(x, out)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write every arm's index."""
-        self._factor[:] = self.alpha * self.beta(t)
-        inner_products(x, self.models.theta, out)
-        self.models.spreads(x, self._squares)
-        add_widths(self._squares, self._factor, out)
+        self.optimistic(x, self.alpha * self.beta(t), out)

@@ -8,8 +8,6 @@ This combination is the project's own, for clicks where tastes change. No bound 
 
 from __future__ import annotations
 
-import math
-
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -26,14 +24,8 @@ class DLogisticThompson(LogisticThompson):
     """Thompson sampling with a logistic model that discounts the past, for rewards in [0, 1] and tastes that change.
 
     Args:
-        problem: What the agent may know, with the horizon.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
         gamma: Discount per round, in (0, 1]. Default: the formula of `d_linucb`.
         variation: Total change of the parameter up to the horizon. Only that formula uses it.
-        v: Factor on the posterior's standard deviation: smaller values explore less.
-        ridge: Lambda, the precision of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
 
     uses_horizon = True
@@ -53,9 +45,9 @@ class DLogisticThompson(LogisticThompson):
         tie: Tie = "first",
     ) -> None:
         super().__init__(problem, streams, v=v, ridge=ridge, disjoint=disjoint, tie=tie)
-        self.models.gamma = discount_for(problem, math.prod(self.models.theta.shape[:2]), variation, gamma)
+        self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Forget a little, and move to the new mode."""
-        self._respond(action, reward)
-        self.models.learn(t, action, self._chosen, self._response, self._weight * weight)
+        response, curvature = self._working_response(action, reward)
+        self.models.learn(t, action, self._chosen, response, curvature * weight)

@@ -34,14 +34,9 @@ class EpsilonGreedyLinear(LinearPolicy):
     """Greedy play on a linear model with uniform exploration.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch; exploration draws from ``agent``.
         epsilon: Probability of exploring. Ignored with ``decay``.
         decay: Explore with probability ``min(1, c (K d log(t + 1) / t)^(1/3))``.
         c: Constant of the decay.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal predictions play the "first" arm, or a "random" one.
     """
 
     leaves_out_arms = False  # it explores them all
@@ -62,7 +57,6 @@ class EpsilonGreedyLinear(LinearPolicy):
         check_positive("c", c)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
         self._fixed, self._decay, self._c = epsilon, decay, c
-        self._stream = streams.agent
 
     def epsilon(self, t: int) -> float:
         """Probability to explore in round t."""

@@ -55,8 +55,8 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
     x = features @ directions[:rank].T
     w = np.zeros(n_arms)
     w[qr(x.T, mode="r", pivoting=True)[1][:rank]] = 1.0 / rank  # arms that span the space, each far from those before
-    for count in range(_MOST_STEPS):
-        if count % 50 == 0:  # afresh, so that rounding errors do not pile up
+    for steps in range(_MOST_STEPS):
+        if steps % 50 == 0:  # afresh, so that rounding errors do not pile up
             inverse = np.linalg.inv(x.T @ (w[:, None] * x))
             norms = np.einsum("ki,ki->k", x @ inverse, x)
         far, near = int(norms.argmax()), int(np.where(w > 0.0, norms, np.inf).argmin())
@@ -85,9 +85,9 @@ def _known_design(features: bytes, n_arms: int, slack: float) -> FloatArray:
 class GOptimal(QueryAndCommit):
     """Queries a G-optimal design, and commits to the best arm of the least-squares fit.
 
+    It needs Gaussian noise, and fixed features of length at most 1 that all replications share.
+
     Args:
-        problem: What the agent may know: fixed features of length at most 1, shared by all replications, and the noise.
-        streams: Random streams of the batch; not used.
         accuracy: Largest error that noise may add to a fit.
         delta: Largest probability that noise adds more.
         slack: How far the design may be from the optimum, relative to d.

@@ -35,7 +35,6 @@ from .._checks import check_within
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, prior_of
-from ._packed import take
 from ._ridge import Posterior
 
 __all__ = ["LinTS"]
@@ -46,16 +45,10 @@ class LinTS(LinearPolicy):
     """Thompson sampling with a linear model and a Gaussian posterior.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
-        scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
-            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
         inflate: Widen the posterior to v = R sqrt(9 d log(t / delta)), as the proof of [1] does.
         delta: Probability that the bound of [1] fails; used with ``inflate``.
         ridge: Lambda, the weight of the prior. Default: ``min(1, d (R / S)^2)``. S is the length of the parameter, 1 if
             unknown, and R is at least S / 1000.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
 
     regression = Posterior
@@ -78,14 +71,12 @@ class LinTS(LinearPolicy):
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
         self.inflate, self.delta = inflate, delta
-        self._stream = streams.agent
 
     def v(self, t: int) -> float | FloatArray:
         """Standard deviation of the sample, in units of V^(-1/2): one or (B,)."""
         if not self.inflate:
             return self.scale
-        dimension = self.models.theta[..., 0].size
-        return self.scale * math.sqrt(9.0 * dimension * log(t / self.delta))
+        return self.scale * math.sqrt(9.0 * self.models.dimension * log(t / self.delta))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the mean of every arm under the sample."""
@@ -93,6 +84,5 @@ class LinTS(LinearPolicy):
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Absorb one observation in each lane; theta and the inverse are not needed."""
-        take(self._x, action, self._chosen)
         self.models.add(action, self._chosen, reward, weight)
         self.models.factorise(action)

@@ -23,8 +23,6 @@ from __future__ import annotations
 
 import math
 
-import numpy as np
-
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
@@ -42,14 +40,12 @@ __all__ = ["LinUCB", "LinUCBDisjoint"]
 class LinUCB(LinearPolicy):
     """LinUCB with one parameter for all arms.
 
+    The arms must have features of their own.
+
     Args:
-        problem: What the agent may know; the arms must have features of their own.
-        streams: Random streams of the batch.
         alpha: Weight of the widths. Default: ``1 + sqrt(ln(2 / delta) / 2)`` times the scale of the rewards. If their
             interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
         delta: Probability that an interval of [1] fails, which sets alpha.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     disjoint = False
@@ -72,10 +68,9 @@ class LinUCB(LinearPolicy):
             alpha = 1.0 + math.sqrt(0.5 * log(2.0 / delta))
             alpha *= 1.0 if self.noise else self._scale(problem)
         self.alpha = alpha
-        self._factor = np.empty(streams.size)
 
     def _scale(self, problem: Problem) -> float:
-        """Of the rewards."""
+        """The scale of the rewards, where it is not learnt."""
         scale = float(reward_scale(problem, None).max())
         if problem.reward_range is not None:
             return scale
@@ -83,22 +78,11 @@ class LinUCB(LinearPolicy):
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write every arm's index."""
-        self._factor[:] = self.alpha * (self.noise.level if self.noise else 1.0)
-        self.optimistic(x, self._factor, out)
+        self.optimistic(x, self.alpha * (self.noise.level if self.noise else 1.0), out)
 
 
 @register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1")
 class LinUCBDisjoint(LinUCB):
-    """LinUCB with one parameter for each arm.
-
-    Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch.
-        alpha: Weight of the widths. Default: ``1 + sqrt(ln(2 / delta) / 2)`` times the scale of the rewards. If their
-            interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
-        delta: Probability that an interval of [1] fails, which sets alpha.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
+    """LinUCB with one parameter for each arm."""
 
     disjoint = True

@@ -30,27 +30,20 @@ from bandits.registry import register_agent
 from .._checks import check_at_least
 from ..stochastic._index import Tie
 from ._linear import LinearPolicy
-from ._packed import take
 from ._ridge import Posterior
 
 __all__ = ["LogisticThompson"]
 
 
 @kernel
-def find_modes(
-    prediction: FloatArray,
-    square: FloatArray,
-    reward: FloatArray,
-    response: FloatArray,
-    weight: FloatArray,
-    low: FloatArray,
-    high: FloatArray,
-) -> None:
-    """Working response and weight at the mode, given ``x' m`` and ``x' H^-1 x``: all are (B,), low and high scratch.
+def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Working response and weight at the mode, given ``x' m`` and ``x' H^-1 x``: all are (B,).
 
     The step s solves ``s = r - logistic(prediction + s square)``; it lies in [r - 1, r], and the difference of both
     sides increases in s: Newton's method, with bisection where it would leave what is left of the interval.
     """
+    low, high = np.empty(reward.size), np.empty(reward.size)
+    response, weight = np.empty(reward.size), np.empty(reward.size)
     for b in range(reward.size):
         low[b] = reward[b] - 1.0
         high[b] = reward[b]
@@ -70,6 +63,7 @@ def find_modes(
         w = p * (1.0 - p)
         weight[b] = w if w > 1e-12 else 1e-12
         response[b] = z + (reward[b] - p) / weight[b]
+    return response, weight
 
 
 @register_agent("logistic_thompson", source="Chapelle and Li (2011), Alg. 3, with a full matrix")
@@ -77,12 +71,7 @@ class LogisticThompson(LinearPolicy):
     """Thompson sampling with a logistic model and Laplace's approximation, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
         v: Factor on the posterior's standard deviation: 1 samples the posterior, smaller values explore less.
-        ridge: Lambda, the precision of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
 
     regression = Posterior
@@ -103,9 +92,7 @@ class LogisticThompson(LinearPolicy):
         if problem.reward_range != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1], got others: play lin_ts")
         self.v = v
-        self._stream = streams.agent
         self._predictions = np.empty_like(self._scores)
-        self._response, self._weight, self._low, self._high = np.empty((4, streams.size))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the score of every arm under the sample."""
@@ -113,16 +100,14 @@ class LogisticThompson(LinearPolicy):
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Move the posterior to the new mode."""
-        self._respond(action, reward)
-        self.models.absorb(action, self._chosen, self._response, self._weight * weight)
+        response, curvature = self._working_response(action, reward)
+        self.models.absorb(action, self._chosen, response, curvature * weight)
         self.models.factorise(action)
         self.models.refresh(t, weight)
 
-    def _respond(self, action: IntArray, reward: FloatArray) -> None:
-        """Find the working response and its weight, and the features of the arms that were played."""
+    def _working_response(self, action: IntArray, reward: FloatArray) -> tuple[FloatArray, FloatArray]:
+        """The working response of each reward, and its weight ``p (1 - p)``: both (B,)."""
         inner_products(self._x, self.models.theta, self._predictions)
         self.models.squares(self._x, self._squares)
         played = action, np.arange(action.size)
-        state = self._response, self._weight, self._low, self._high
-        find_modes(self._predictions[played], self._squares[played], reward, *state)
-        take(self._x, action, self._chosen)
+        return find_modes(self._predictions[played], self._squares[played], reward)

@@ -57,9 +57,9 @@ def ball_net(dimension: int, epsilon: float) -> FloatArray:
 class NetElimination(QueryAndCommit):
     """Queries the best arm for every sparse parameter in a net, and commits to the best of these (derived here).
 
+    It needs Gaussian noise, and fixed features of length at most 1 that all replications share.
+
     Args:
-        problem: What the agent may know: fixed features of length at most 1, shared by all replications, and the noise.
-        streams: Random streams of the batch; not used.
         sparsity: Number s of features that matter.
         epsilon: Misspecification, and fineness of the net.
         delta: Largest probability that noise breaks the guarantee.

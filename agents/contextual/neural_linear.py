@@ -25,38 +25,26 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.arrays import zeros
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._index import Tie
-from ._linear import features_of_arms, models_of
-from ._packed import take
-from ._trained import TrainedNetwork
+from ._context import known_context
+from ._linear import features_of_arms
+from ._trained import NeuralPolicy
 from .lin_ts import LinTS
 
 __all__ = ["NeuralLinear"]
 
 
 @register_agent("neural_linear", source="Riquelme, Tucker and Snoek (2018), Sect. 3")
-class NeuralLinear:
+class NeuralLinear(NeuralPolicy):
     """Thompson sampling on the hidden units of a neural network.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch; it draws from ``agent``.
         scale: Noise level, as in ``lin_ts``: smaller values explore less.
-        units: Number of hidden units.
-        passes: How often each training goes through the observations.
-        rate: Share of the error that one training step removes.
-        memory: How many of the last observations are kept; each training forgets the others.
-        ridge: Lambda, the weight of the prior.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
-
-    leaves_out_arms = True
 
     def __init__(
         self,
@@ -72,31 +60,23 @@ class NeuralLinear:
         disjoint: bool | None = None,
         tie: Tie = "first",
     ) -> None:
-        context, n_models = models_of(problem, disjoint)
-        self.trained = TrainedNetwork(context, n_models, streams, units=units, passes=passes, rate=rate, memory=memory)
+        super().__init__(problem, streams, ridge, disjoint, tie, units=units, passes=passes, rate=rate, memory=memory)
+        context = known_context(problem)
         shown = replace(context, n_features=units, features=None, feature_norm=None, feature_range=None)
         self.linear = LinTS(
             replace(problem, context=shown), streams, scale=scale, ridge=ridge, disjoint=disjoint, tie=tie
         )
-        self._n_models, self._ridge = n_models, ridge
-        d, size = context.n_features + 1, streams.size
-        self._x, self._chosen = zeros((d, 1, size)), zeros((d, size))
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(features_of_arms(context))
         return self.linear.act(t, self.trained.network.units(self._x))
 
-    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
-
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
         """Learn where ``seen`` (B,) is true."""
         reward = feedback.reward if self.linear.noise is None else self.linear.noise.centred(feedback.reward, seen)
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
-        take(self._x, action, self._chosen)
-        model = action if self._n_models > 1 else np.zeros_like(action)
         models = self.linear.models
-        for lesson in self.trained.see(self._chosen, model, reward, seen):
+        for lesson in self.trained.see(*self._observation(action), reward, seen):
             new = lesson.regression(self._n_models, self._ridge)
             for table, values in ((models.gram, new.gram), (models.moment, new.moment), (models.lower, new.lower)):
                 table[..., lesson.lanes] = values

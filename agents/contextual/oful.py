@@ -46,18 +46,11 @@ class OFUL(LinearPolicy):
     """Optimism in the face of uncertainty for linear bandits.
 
     Args:
-        problem: What the agent may know.
-        streams: Random streams of the batch.
         delta: Probability that the ellipsoid ever misses the parameter.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
-            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
         parameter_norm: S, the length of the parameter (of each arm's, if disjoint). Default: the environment's value,
             or 1, or the largest size of a reward if that is less.
         radius: Beta from the "determinant", or the looser "closed" form.
         feature_norm: L, the length of the features, for the closed form. Default: the environment's value.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     def __init__(
@@ -80,23 +73,18 @@ class OFUL(LinearPolicy):
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
         self.scale = noise.level
-        n_models = self.models.log_det.shape[0]
+        n_models = len(self.models.gram)
         self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)
         self._log_failure = -log(delta)
-        self._dimension = self.context.n_features * n_models
         self._feature_norm = feature_length(self.context, feature_norm) if radius == "closed" else None
-        self._beta = np.empty(streams.size)
 
-    def beta(self, t: int) -> FloatArray:
-        """Radius of the ellipsoid in round t, shape (B,)."""
+    def beta(self, t: int) -> float | FloatArray:
+        """Radius of the ellipsoid in round t, one number or (B,)."""
         if self._feature_norm is None:
-            log_det = np.zeros_like(self._beta)
-            for row in self.models.log_det:
-                log_det += row
+            log_det = sum(self.models.log_det)  # model by model: NumPy's order depends on the shape
             return self.scale * np.sqrt(log_det + 2.0 * self._log_failure) + self._offset
         growth = log(1.0 + (t - 1) * self._feature_norm**2 / self.models.ridge)
-        self._beta.fill(self.scale * math.sqrt(self._dimension * (growth + self._log_failure)) + self._offset)
-        return self._beta
+        return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write every arm's index."""

@@ -35,7 +35,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within, known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
-from ._linear import LinearPolicy, features_of_arms, parameter_length, play_best
+from ._linear import LinearPolicy, features_of_arms, parameter_length
 
 __all__ = ["SquareCB", "inverse_gap_weights"]
 
@@ -69,15 +69,9 @@ class SquareCB(LinearPolicy):
     """Play with probabilities inversely proportional to the predicted gaps.
 
     Args:
-        problem: What the agent may know; it uses the horizon.
-        streams: Random streams of the batch; arms are drawn from ``agent``.
         gamma: Learning rate. Default: ``sqrt(K T / (Reg + R^2 log(2 / delta)))``.
         regression_regret: Reg. Default: ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``.
         delta: Probability that the bound of [1] fails.
-        scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
-            the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
     """
 
     uses_horizon = True
@@ -101,7 +95,6 @@ class SquareCB(LinearPolicy):
         noise = NoiseLevel(problem, scale, streams.size) if gamma is None and regression_regret is None else None
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, noise=noise)
         self._probabilities = np.empty_like(self._scores)
-        self._stream = streams.agent
         if gamma is None:  # where the noise level is learnt, this is for level 1
             gamma = self._theory(problem, regression_regret, delta, 1.0 if self.noise else scale)
         self.gamma = gamma
@@ -110,7 +103,7 @@ class SquareCB(LinearPolicy):
     def _theory(self, problem: Problem, regret: float | None, delta: float, scale: float | None) -> float:
         square = float(noise_scale(problem, scale).max()) ** 2
         horizon, ridge = known_horizon(problem, "to choose gamma", "pass gamma="), self.models.ridge
-        n_models, d = self.models.log_det.shape[0], self.context.n_features
+        n_models, d = len(self.models.gram), self.context.n_features
         if regret is None:
             length = self.context.feature_norm or math.sqrt(d)
             regret = square * d * n_models * log(1.0 + horizon * length**2 / (ridge * d * n_models))
@@ -118,10 +111,9 @@ class SquareCB(LinearPolicy):
         return math.sqrt(self.n_arms * horizon / max(regret + square * log(2.0 / delta), 1e-200))
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Draw one arm per replication: int64, shape (B,)."""
         self._x = features_of_arms(context)
         self.score(t, self._x, self._scores)
-        best = play_best(self._problem, self._tie, t, self._scores, self._action, self._best)
+        best = self.largest_number(t, self._scores)
         gamma = self._gamma / self.noise.level if self.noise else self._gamma
         inverse_gap_weights(self._scores, gamma, best, self._best, self._probabilities)
         return self._stream.categorical(t, self._probabilities)

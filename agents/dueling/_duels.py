@@ -12,11 +12,11 @@ from bandits.numerics.kernels import inline, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-__all__ = ["Duellist", "against", "count", "upper"]
+__all__ = ["Duellist", "against", "count_duel", "upper"]
 
 
 @inline
-def count(wins: FloatArray, i: int, j: int, b: int, reward: float) -> None:
+def count_duel(wins: FloatArray, i: int, j: int, b: int, reward: float) -> None:
     """Count who won; a duel of an option with itself tells nothing."""
     if i != j:
         wins[i, j, b] += reward
@@ -28,7 +28,7 @@ def count_wins(wins: FloatArray, action: IntArray, reward: FloatArray, lanes: In
     """Count who won each duel."""
     n = wins.shape[0]
     for k in range(action.size):
-        count(wins, action[k] // n, action[k] % n, lane_of(k, lanes), reward[k])
+        count_duel(wins, action[k] // n, action[k] % n, lane_of(k, lanes), reward[k])
 
 
 @inline

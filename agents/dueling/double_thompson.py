@@ -27,20 +27,18 @@ __all__ = ["DoubleThompson"]
 
 
 @kernel
-def choose_champion(
-    wins: FloatArray, budget: float, sample: FloatArray, tie: FloatArray, beaten: FloatArray, champion: IntArray
-) -> None:
-    """Choose the option that beats the most others in the sample, of those that may beat the most.
+def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: FloatArray) -> IntArray:
+    """Choose the option that beats the most others in the sample, of those that may beat the most: (B,).
 
     Args:
         wins: Who won how often, shape (N, N, B).
         budget: ``alpha log(t)``.
         sample: Chance of the first option of each pair, in the order (0, 1), (0, 2), ..: shape (N (N - 1) / 2, B).
         tie: Uniform numbers, shape (N, B).
-        beaten: Scratch, shape (2, N).
-        champion: Where to write it, shape (B,).
     """
     n = wins.shape[0]
+    champion = np.empty(wins.shape[2], np.int64)
+    beaten = np.empty((2, n))  # how many others each option may beat, and beats in the sample
     for b in range(champion.size):
         for i in range(n):
             beaten[0, i], beaten[1, i] = 0.0, tie[i, b]
@@ -57,6 +55,7 @@ def choose_champion(
         for i in range(n):
             if beaten[0, i] == most and (champion[b] < 0 or beaten[1, i] > beaten[1, champion[b]]):
                 champion[b] = i
+    return champion
 
 
 @kernel
@@ -79,8 +78,6 @@ class DoubleThompson(Duellist):
     """Learns from duels, by Thompson sampling.
 
     Args:
-        problem: What the agent may know: the number of options.
-        streams: Random streams of the batch.
         alpha: Weight of the bonus in the bounds that exclude options; the proofs need more than 0.5.
     """
 
@@ -89,14 +86,13 @@ class DoubleThompson(Duellist):
         super().__init__(problem, streams)
         self.alpha, self._stream, self._second_stream = alpha, streams.agent, streams.ties
         self._pairs = np.triu_indices(self.n_options, 1)
-        self._champion, self._beaten = np.zeros_like(self._action), np.empty((2, self.n_options))
         self._lane = np.arange(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        wins, budget, champion = self.wins, self.alpha * log(t), self._champion
+        wins, budget = self.wins, self.alpha * log(t)
         i, j = self._pairs
         sample = self._stream.betas(t, 1.0 + wins[i, j], 1.0 + wins[j, i])
-        choose_champion(wins, budget, sample, self._stream.uniforms(t, self.n_options), self._beaten, champion)
+        champion = choose_champion(wins, budget, sample, self._stream.uniforms(t, self.n_options))
         won, lost = wins[:, champion, self._lane], wins[champion, :, self._lane].T
         sample = self._second_stream.betas(t, 1.0 + won, 1.0 + lost)
         choose_challenger(wins, budget, sample, champion, self._action)

@@ -31,7 +31,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..best_arm._identify import check_delta
-from ._duels import Duellist, against, count
+from ._duels import Duellist, against, count_duel
 
 __all__ = ["DuelingElimination"]
 
@@ -54,13 +54,7 @@ def choose_pair(
 ) -> None:
     """Choose the pair of active options that was compared least often, the first of equals.
 
-    Args:
-        wins: Who won how often, shape (N, N, B).
-        asked: How often each pair was compared, with duels whose winner is not known yet, shape (N, N, B).
-        money: Logarithm of M for each pair, shape (N, N, B).
-        active: 1 for options that are left, 0 for others, shape (N, B).
-        only_leader: Whether the leader is one of the two.
-        action: Where to write the pair, shape (B,).
+    With ``only_leader``, the leader is one of the two. `DuelingElimination` explains the arrays.
     """
     n = wins.shape[0]
     for b in range(action.size):
@@ -88,15 +82,7 @@ def bet(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Learn from duels, drop an option that clearly loses, and answer where one is left.
 
-    Args:
-        wins: Who won how often, shape (N, N, B).
-        money: Logarithm of M for each pair, shape (N, N, B).
-        active: 1 for options that are left, shape (N, B).
-        enough: Logarithm of the money that drops an option.
-        action: Pairs that were compared, shape (n,).
-        reward: 1 where the first was preferred, shape (n,).
-        lanes: Their replications; None for all.
-        answer: The pair of the last option with itself, -1 where several are left, shape (B,).
+    ``enough`` is the logarithm of the money that drops an option.
     """
     n = wins.shape[0]
     for k in range(action.size):
@@ -106,7 +92,7 @@ def bet(
         stake = (wins[i, j, b] + 1.0) / (wins[i, j, b] + wins[j, i, b] + 2.0)
         money[i, j, b] += log(2.0 * (reward[k] * stake + (1.0 - reward[k]) * (1.0 - stake)))
         money[j, i, b] = money[i, j, b]
-        count(wins, i, j, b, reward[k])
+        count_duel(wins, i, j, b, reward[k])
         loser = i if wins[i, j, b] < wins[j, i, b] else j
         won, lost = min(wins[i, j, b], wins[j, i, b]), max(wins[i, j, b], wins[j, i, b])
         both = active[i, b] * active[j, b] > 0.0  # so one option is always left, whatever people say
@@ -129,8 +115,6 @@ class DuelingElimination(Duellist):
     the proof is for votes without such ties. If there is no Condorcet winner, it still names an option.
 
     Args:
-        problem: What the agent may know: the number of options.
-        streams: Random streams of the batch; no randomness is used.
         delta: Largest probability of a wrong answer.
         compare: "leader" compares the leading option with the others, "all" compares all pairs in turn.
 

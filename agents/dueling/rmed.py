@@ -27,21 +27,14 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._duels import Duellist, against, count
+from ._duels import Duellist, against, count_duel
 
 __all__ = ["RMED1"]
 
 
 @kernel
 def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, action: IntArray) -> None:
-    """Choose the next option whose turn it is, and whom it is compared with.
-
-    Args:
-        wins: Who won how often, shape (N, N, B).
-        evidence: Against each option, shape (N, B).
-        waiting: 1 for options whose turn in this round of turns is yet to come, shape (N, B).
-        action: Where to write the pair, shape (B,).
-    """
+    """Write the pair (B,) of the next option whose turn it is, and its opponent; `RMED1` explains the arrays."""
     n = wins.shape[0]
     for b in range(action.size):
         unseen, first, best = -1, -1, 0
@@ -71,20 +64,12 @@ def take_turns(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Count who won, and update the evidence against the two options, and who is in play.
 
-    Args:
-        wins: Who won how often, shape (N, N, B).
-        evidence: Against each option, shape (N, B).
-        waiting: See `choose_pair`.
-        coming: The same for the next round of turns.
-        budget: How much more evidence there may be against an option than the least.
-        action: Pairs that were compared, shape (n,).
-        reward: 1 where the first was preferred, shape (n,).
-        lanes: Their replications; None for all.
+    ``budget`` is how much more evidence there may be against an option than the least.
     """
     n = wins.shape[0]
     for k in range(action.size):
         first, second, b = action[k] // n, action[k] % n, lane_of(k, lanes)
-        count(wins, first, second, b, reward[k])
+        count_duel(wins, first, second, b, reward[k])
         for i in (first, second):
             evidence[i, b] = 0.0
             for j in range(n):
@@ -107,12 +92,12 @@ class RMED1(Duellist):
     """Learns from duels, by the evidence against each option.
 
     Args:
-        problem: What the agent may know: the number of options.
-        streams: Random streams of the batch; nothing is drawn.
         c: Weight of the constant in the limit on the evidence; [1] uses 0.3.
 
     Attributes:
         evidence: Evidence against each option, shape (N, B).
+        waiting: 1 for options whose turn in this round of turns is yet to come, shape (N, B).
+        coming: The same for the next round of turns.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.3) -> None:

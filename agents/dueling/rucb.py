@@ -75,8 +75,6 @@ class RUCB(Duellist):
     """Learns from duels, by upper confidence bounds.
 
     Args:
-        problem: What the agent may know: the number of options.
-        streams: Random streams of the batch.
         alpha: Weight of the bonus; the proofs need more than 0.5.
 
     Attributes:

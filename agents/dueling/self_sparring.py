@@ -44,8 +44,6 @@ class SelfSparring(Duellist):
     """Learns from duels, as if each option won equally often against any other.
 
     Args:
-        problem: What the agent may know: the number of options.
-        streams: Random streams of the batch.
         rate: Weight of a duel: with less than 1, the agent explores longer.
 
     Attributes:

@@ -39,7 +39,7 @@ def find_state(context: FloatArray, state: IntArray) -> None:
 
 
 @kernel
-def count(
+def count_round(
     visits: FloatArray, reward_sum: FloatArray, moves: FloatArray,
     state: IntArray, action: IntArray, reward: FloatArray, before: IntArray, first: bool,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
@@ -54,9 +54,7 @@ def count(
 
 
 @kernel
-def plan_ahead(
-    rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, policy: IntArray, values: FloatArray
-) -> None:
+def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, policy: IntArray) -> None:
     """Dynamic programming from the last round of an episode to the first.
 
     Args:
@@ -64,11 +62,10 @@ def plan_ahead(
         transitions: Probability of each next state, (S, K, S, B).
         bonus: What is added to the value of an action for each round that is left, (S, K, B).
         policy: The best action, the lowest of equals, for each round of the episode, (H, S, B).
-        values: Scratch, (2, S, B).
     """
     episode, n_states, size = policy.shape
     n_arms = rewards.shape[1]
-    values.fill(0.0)
+    values = np.zeros((2, n_states, size))  # of the states in this round and in the next, in turn
     for left in range(1, episode + 1):
         h, now, later = place(episode - left), place(left % 2), place((left + 1) % 2)
         for s in range(n_states):
@@ -103,7 +100,6 @@ class Planner:
         self.visits, self.reward_sum = np.zeros((2, *shape, size))
         self.moves = np.zeros((*shape, n_states, size))
         self.policy = np.zeros((episode, n_states, size), dtype=np.int64)
-        self._values = np.zeros((2, n_states, size))
         self._state, self._before = np.zeros(size, dtype=np.int64), np.zeros((2, size), dtype=np.int64)
         self._lane = np.arange(size)
 
@@ -121,7 +117,4 @@ class Planner:
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         first = (t - 1) % len(self.policy) == 0
-        count(
-            self.visits, self.reward_sum, self.moves,
-            self._state, action, feedback.reward, self._before, first,
-        )  # fmt: skip
+        count_round(self.visits, self.reward_sum, self.moves, self._state, action, feedback.reward, self._before, first)

@@ -5,8 +5,8 @@ For each episode of a pair, draw a process from the posterior and follow its bes
     theta             ~ N(m, A^-1)     reward of each state and action
     transitions[s, a] ~ Dirichlet(1 + how often each state came next)
 
-With x the visits of the first episode minus those of the second, (S K,), an answer y is logistic: P(y = 1) = p =
-1 / (1 + exp(-x' theta)). m is the most likely theta after all answers, with the prior N(0, 1), and A = 1 + X' diag(p (1
+With x the visits of the first episode minus those of the second, (S K,), a vote y is logistic: P(y = 1) = p =
+1 / (1 + exp(-x' theta)). m is the most likely theta after all votes, with the prior N(0, 1), and A = 1 + X' diag(p (1
 - p)) X the curvature there. It asks where two draws of theta disagree by enough about the pair, on average:
 
     E |x' (theta1 - theta2)| = 2 sqrt(x' A^-1 x / pi) > epsilon
@@ -46,8 +46,6 @@ class PreferencePSRL:
     It asks if all three rules allow it.
 
     Args:
-        problem: What the agent may know: that answers compare two episodes, and how many states and actions there are.
-        streams: Random streams of the batch.
         epsilon: How far two draws from its beliefs must disagree about the episodes, in log odds.
         first: Ask in so many episodes, and then no more; None sets no limit.
         share: Probability to ask.
@@ -73,7 +71,7 @@ class PreferencePSRL:
         self._policy = np.zeros((2, self._ends, self._n_states, size), dtype=np.int64)
         self._pair, self._lane = np.zeros(size, dtype=np.int64), np.arange(size)
         self._states, self._before = np.zeros((2, size), dtype=np.int64), np.zeros((2, 2, size), dtype=np.int64)
-        self._n_answers = 0
+        self._n_votes = 0
         self._x, self._y, self._asked = np.zeros((64, d, size)), np.zeros((64, size)), np.zeros((64, size))
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -91,7 +89,7 @@ class PreferencePSRL:
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Count where both have been, and learn from an answer."""
+        """Count where both have been, and learn from a vote."""
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
@@ -108,9 +106,9 @@ class PreferencePSRL:
             for i in (0, 1):
                 self.visits[i, self._states[i] * self._n_arms + chosen[i], self._lane] += seen
         elif (asked := seen & (action > 0)).any():
-            if self._n_answers == len(self._y):
+            if self._n_votes == len(self._y):
                 self._x, self._y, self._asked = (np.concatenate([a, a]) for a in (self._x, self._y, self._asked))
-            n, self._n_answers = self._n_answers, self._n_answers + 1
+            n, self._n_votes = self._n_votes, self._n_votes + 1
             self._x[n], self._y[n], self._asked[n] = self.visits[0] - self.visits[1], feedback.reward, asked
             self._fit(asked)
 
@@ -135,9 +133,9 @@ class PreferencePSRL:
         in_time = self.first is None or t <= self.first * (self._ends + 1)
         return unsure & in_time & (self._stream.uniform(5 * t + 4) < self.share)
 
-    def _fit(self, open_: Any) -> None:
-        """The most likely theta after all answers, by Newton's method, in replications that have a new one."""
-        x, y, asked = (every[: self._n_answers] for every in (self._x, self._y, self._asked))
+    def _fit(self, open_: NDArray[np.bool_]) -> None:
+        """The most likely theta after all votes, by Newton's method, in replications that have a new one."""
+        x, y, asked = (every[: self._n_votes] for every in (self._x, self._y, self._asked))
         for _ in range(STEPS):
             p = 1 / (1 + np.exp(-(x * self.theta).sum(axis=1)))
             slope = (x * (asked * (y - p))[:, None]).sum(axis=0) - self.theta

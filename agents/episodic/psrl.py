@@ -30,8 +30,6 @@ class PSRL(Planner):
     """Follows the best policy of a process drawn from the posterior, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: states, actions, the length of an episode, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         prior: Prior count of each next state, at least 0.01.
     """
 
@@ -47,4 +45,4 @@ class PSRL(Planner):
         won, lost = 1.0 + self.reward_sum, 1.0 + self.visits - self.reward_sum
         rewards = self._stream.betas(2 * t, won.reshape(-1, size), lost.reshape(-1, size)).reshape(won.shape)
         shares = self._stream.gammas(2 * t + 1, (self.prior + self.moves).reshape(-1, size)).reshape(self.moves.shape)
-        plan_ahead(rewards, shares / shares.sum(axis=2, keepdims=True), self._bonus, self.policy, self._values)
+        plan_ahead(rewards, shares / shares.sum(axis=2, keepdims=True), self._bonus, self.policy)

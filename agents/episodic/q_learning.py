@@ -55,8 +55,6 @@ class QLearning:
     """Learns the value of every action in every state, without a model.
 
     Args:
-        problem: What the agent may know: states, actions, and the length of an episode.
-        streams: Random streams of the batch.
         c: Weight of the bonus, at least 0. On `river_swim`, 0.0001 is better. If rewards are noisy, that is too small:
             some replications then never find the best action. So is 0.1 if an episode has a single round: take 0.5.
         epsilon: Share of the rounds in which a random action is played.

@@ -36,7 +36,7 @@ __all__ = ["UCBVI"]
 
 @kernel
 def lower_values(
-    rewards: FloatArray, moves: FloatArray, bonus: FloatArray, values: FloatArray, policy: IntArray, best: FloatArray
+    rewards: FloatArray, moves: FloatArray, bonus: FloatArray, values: FloatArray, policy: IntArray
 ) -> None:
     """Lower the values to what was seen of the process plus the bonus, where they are above it.
 
@@ -44,11 +44,11 @@ def lower_values(
         rewards: Mean rewards, (S, K, B).
         moves: How often each next state was seen, (S, K, S, B).
         bonus: What is added to each value, (S, K, B).
-        values: Of each action, (H, S, K, B).
+        values: Optimistic value of each action, (H, S, K, B).
         policy: The best action, the lowest of equals, (H, S, B).
-        best: Scratch, (2, S, B).
     """
     episode, n_states, n_arms, size = values.shape
+    best = np.empty((2, n_states, size))  # value of each state in this round and in the next, in turn
     for left in range(1, episode + 1):
         h, now, later = place(episode - left), place(left % 2), place((left + 1) % 2)
         for s in range(n_states):
@@ -71,10 +71,9 @@ def lower_values(
 class UCBVI(Planner):
     """Plans with the observed means plus the bonus of the proof, for rewards in [0, 1].
 
+    If the horizon is unknown, T is the number of rounds so far.
+
     Args:
-        problem: What the agent may know: states, actions, the length of an episode, that rewards lie in [0, 1], and the
-            horizon T. Without it, T is the number of rounds so far.
-        streams: Random streams of the batch.
         c: Weight of the bonus, at least 0; [1] has 7.
         delta: Probability that a value is too low, in the proof.
 
@@ -98,4 +97,4 @@ class UCBVI(Planner):
         weight = self.c * episode * math.log(5.0 * n_states * n_arms * rounds / self.delta)
         n = np.maximum(self.visits, 1.0)
         bonus = np.where(self.visits > 0.0, weight / np.sqrt(n), np.inf)
-        lower_values(self.reward_sum / n, self.moves, bonus, self.values, self.policy, self._values)
+        lower_values(self.reward_sum / n, self.moves, bonus, self.values, self.policy)

@@ -35,8 +35,6 @@ class PracticalUCBVI(Planner):
     """Plans with the observed means plus an exploration bonus, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: states, actions, the length of an episode, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         c: Weight of the bonus, at least 0. 0.01 is better on `river_swim`, and too little where rewards are noisy:
             some replications then never find the best action. So is 0.1 if an episode has one or two rounds: take 0.5.
     """
@@ -53,4 +51,4 @@ class PracticalUCBVI(Planner):
         bonus = self.c * math.sqrt(log(t)) / np.sqrt(n)
         transitions = self.moves / np.maximum(followed, 1.0)[:, :, None]
         unknown = followed == 0.0  # all rounds after this one are worth 1 each: as many as are left, less 1
-        plan_ahead(rewards - unknown, transitions, bonus + unknown, self.policy, self._values)
+        plan_ahead(rewards - unknown, transitions, bonus + unknown, self.policy)

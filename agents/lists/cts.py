@@ -24,12 +24,7 @@ __all__ = ["CTS"]
 
 @register_agent("cts", source="Wang and Chen (2018), Alg. 1")
 class CTS(ListPolicy):
-    """Thompson sampling for lists: the M best arms, the best path through a network, the best matching.
-
-    Args:
-        problem: What the agent may know: which lists there are, and that arms show numbers in [0, 1].
-        streams: Random streams of the batch.
-    """
+    """Thompson sampling for lists: the M best arms, the best path through a network, the best matching."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)

@@ -56,8 +56,6 @@ class ESCB(ListPolicy):
     """Optimism about whole lists.
 
     Args:
-        problem: What the agent may know: which lists there are, and that arms show numbers in [0, 1].
-        streams: Random streams of the batch; nothing is drawn.
         c: Exploration constant; 1 is used in practice, and the proof has ``log(t) + 4 M log log t`` for the budget.
     """
 
@@ -65,8 +63,8 @@ class ESCB(ListPolicy):
         check_positive("c", c, "with c <= 0 ESCB never explores")
         super().__init__(problem, streams)
         places = problem.n_places or 1
-        if problem.lists is None and (count := math.comb(problem.n_arms, places)) > MOST:
-            raise UnsupportedProblem(f"goes through all lists, and there are {count:,}, more than {MOST:,}: play cts")
+        if problem.lists is None and (n_lists := math.comb(problem.n_arms, places)) > MOST:
+            raise UnsupportedProblem(f"goes through all lists, and there are {n_lists:,}, more than {MOST:,}: play cts")
         every = combinations(range(problem.n_arms), places)
         self.c, self._lists = c, np.array([*every]) if problem.lists is None else problem.lists
         self._action = np.zeros((places, streams.size), dtype=np.int64)

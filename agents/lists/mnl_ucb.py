@@ -50,8 +50,6 @@ class MNLUCB(ListPolicy):
     """Optimism for articles that take sales from each other.
 
     Args:
-        problem: What the agent may know: the price of each article, and how many can be shown.
-        streams: Random streams of the batch; nothing is drawn.
         c: Exploration constant. The proof needs 48, with which an ordinary shop sees no learning for thousands of
             visitors.
 
@@ -85,11 +83,11 @@ class MNLUCB(ListPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Learn what was bought from a list (M, B), or that nothing was."""
         arm, bought, lane = feedback.seen(action)
-        answered, sold = np.zeros((2, self.epoch.size), dtype=np.bool_)
-        answered[lane] = True
+        visited, sold = np.zeros((2, self.epoch.size), dtype=np.bool_)
+        visited[lane] = True
         sold[lane[bought > 0.0]] = True
         super().update(t, action, feedback)
         self.epochs[arm, lane] += ~sold[lane]
-        self.epoch += answered & ~sold
-        self.goes_on = np.where(answered, sold, self.goes_on)
-        self.offered = np.where(answered, action, self.offered)
+        self.epoch += visited & ~sold
+        self.goes_on = np.where(visited, sold, self.goes_on)
+        self.offered = np.where(visited, action, self.offered)

@@ -34,9 +34,9 @@ __all__ = ["PBMUCB"]
 class PBMUCB(ListPolicy):
     """UCB that knows how often visitors look at each place.
 
+    If nobody knows these chances, they count as 1.
+
     Args:
-        problem: What the agent may know: the chance that somebody looks at each place; 1 if nobody knows it.
-        streams: Random streams of the batch; nothing is drawn.
         c: Exploration constant; the authors of [2] take a little more than 1.
 
     Attributes:

@@ -64,7 +64,7 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
     """Peel off, again and again, the articles that none of the rest is better than."""
     n_arms, level, left = block.shape[0], 0, block.shape[0]
     for k in range(n_arms):
-        block[k, b] = n_arms  # not placed yet
+        block[k, b] = n_arms  # in no block yet
     while left > 0:
         before = left
         for j in range(n_arms):
@@ -85,10 +85,6 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
 @register_agent("toprank", source="Lattimore et al. (2018)")
 class TopRank(ListPolicy):
     """Sorts articles into blocks by comparing their clicks; needs no model of how visitors click.
-
-    Args:
-        problem: What the agent may know: the number of articles, the length of the list, and the horizon.
-        streams: Random streams of the batch.
 
     Attributes:
         lead, count: How many more clicks one article has had than another, and how often they differed, (K, K, B).

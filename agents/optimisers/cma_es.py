@@ -37,18 +37,18 @@ class _Generations:
         self._search = needed("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
         self._low, self._side = box[:, 0], box[:, 1] - box[:, 0]
         self._waiting: list[FloatArray] = []
-        self._told: list[tuple[FloatArray, float]] = []
+        self._evaluated: list[tuple[FloatArray, float]] = []
 
     def ask(self) -> FloatArray:
         if not self._waiting:
-            if len(self._told) >= self._search.popsize:
-                self._search.tell(*map(list, zip(*self._told, strict=True)))
-                self._told = []
+            if len(self._evaluated) >= self._search.popsize:
+                self._search.tell(*map(list, zip(*self._evaluated, strict=True)))
+                self._evaluated = []
             self._waiting = self._search.ask()
         return self._low + self._side * self._waiting.pop()
 
     def tell(self, point: FloatArray, value: float) -> None:
-        self._told.append(((point - self._low) / self._side, value))
+        self._evaluated.append(((point - self._low) / self._side, value))
 
 
 @register_agent("cma", source="Hansen (2016); package cma")
@@ -56,8 +56,6 @@ class CMA(OptimiserAgent):
     """CMA-ES, an evolution strategy; needs the package cma.
 
     Args:
-        problem: What the agent may know: the ``box`` in which points lie.
-        streams: Random streams of the batch; each replication has a seed of its own.
         width: Standard deviation at the start, as a share of each interval.
     """
 

@@ -21,12 +21,7 @@ __all__ = ["NelderMead"]
 
 @register_agent("nelder_mead", source="Nelder and Mead (1965); package scipy")
 class NelderMead(OptimiserAgent):
-    """Moves a simplex downhill. It needs each value before it chooses the next point, so values cannot be late.
-
-    Args:
-        problem: What the agent may know: the ``box`` in which points lie.
-        streams: Random streams of the batch; each replication has a seed of its own.
-    """
+    """Moves a simplex downhill. It needs each value before it chooses the next point, so values cannot be late."""
 
     needs_each_value = True
 

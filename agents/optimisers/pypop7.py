@@ -25,8 +25,6 @@ class PyPop7(OptimiserAgent):
     """An optimiser of the package PyPop7; values cannot be late.
 
     Args:
-        problem: What the agent may know: the ``box`` in which points lie.
-        streams: Random streams of the batch; each replication has a seed of its own.
         method: Module and class below ``pypop7.optimizers``.
         width: Standard deviation at the start, as a share of the intervals' mean length.
     """

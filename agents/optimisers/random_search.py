@@ -16,12 +16,7 @@ __all__ = ["RandomSearch"]
 
 @register_agent("random_search")
 class RandomSearch:
-    """Evaluates points at random.
-
-    Args:
-        problem: What the agent may know: the ``box`` in which points lie.
-        streams: Random streams of the batch; it draws from ``agent``.
-    """
+    """Evaluates points at random."""
 
     learns_from = ()
     chooses_points = True

@@ -1,12 +1,12 @@
 """Look next to what was found: the simple rule that every cleverer search of a pool should beat.
 
-Of the items of a pool, such as the answers of a classifier, some bring a reward, such as an error that is found. The
-agent takes the item with the largest
+Of the items of a pool, such as the predictions of a classifier, some bring a reward, such as an error that is found.
+The agent takes the item with the largest
 
     heat[k] + luck * u[k],    heat[k] = sum of reward - against (1 - reward)
 
 where the sum goes over all items so far that have k among their nearest, and u is uniform on (0, 1) in every round. So
-it begins at random, and avoids places that brought nothing.
+it begins at random, and avoids regions that brought nothing.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.arrays import empty, zeros
+from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.neighbours import nearest
 from bandits.numerics.streams import Streams
@@ -23,19 +23,19 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ..stochastic._index import play_largest
+from .._policy import ScorePolicy
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["AskNeighbours"]
 
 
 @register_agent("ask_neighbours", source="this project")
-class AskNeighbours:
+class AskNeighbours(ScorePolicy):
     """Takes what lies next to earlier finds, for rewards in [0, 1].
 
+    The positions of the arms are `Problem.arm_values`, or else their order.
+
     Args:
-        problem: What the agent may know: the positions of the arms, in ``arm_values``, or else their order.
-        streams: Random streams of the batch; it draws from ``agent``.
         neighbours: How many of the nearest arms a reward counts for.
         luck: How much chance counts. Below 1, one reward nearby is worth more than any luck.
         against: How much an item that brought nothing counts against its neighbours.
@@ -53,16 +53,16 @@ class AskNeighbours:
         check_at_least("luck", luck, 0)
         check_at_least("against", against, 0)
         need_unit_interval(problem)
+        super().__init__(problem, streams)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         self._near = nearest(np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1), neighbours)
-        self.luck, self.against, self._problem, self._stream = luck, against, problem, streams.agent
+        self.luck, self.against = luck, against
         self.heat = zeros((problem.n_arms, streams.size))
         self._lane = np.arange(streams.size)
-        self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         score = self.heat + self.luck * self._stream.uniforms(t, self._problem.n_arms)
-        return play_largest(self._problem, None, t, score, self._action, self._best)
+        return self.largest(t, score)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward, self._lane)

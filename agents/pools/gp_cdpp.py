@@ -6,8 +6,8 @@ covariances S.
 
     K[i, j] = exp(-|x_i - x_j|^2 / (2 h^2)) exp(-(|mu_i - mu_j|^2 + |S_i - S_j|^2) / (2 g^2))
 
-Errors count as 100, right answers and the items of finished patterns as -100. With the mean m and the covariance C that
-follow for unchecked items, and the mean before as the next prior, it takes items that make det L large:
+Errors count as 100, right predictions and the items of finished patterns as -100. With the mean m and the covariance C
+that follow for unchecked items, and the mean before as the next prior, it takes items that make det L large:
 
     L = theta C + (1 - theta) diag(v),    v = a + C (a (1 - a) (1 - 2 a)) / 2,    a = 1 / (1 + exp(-m))
 
@@ -37,7 +37,7 @@ from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GPCDPP"]
 
-FOUND, FINISHED = 100.0, 10  # what an error counts, and how many linked ones finish a pattern
+ERROR, FINISHED = 100.0, 10  # what an error counts, and how many linked ones finish a pattern
 SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 
 
@@ -45,9 +45,9 @@ SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 class GPCDPP:
     """Searches a pool for errors that are probable, and differ from each other.
 
+    The numbers of the items are `Problem.arm_values`, and their groups `Problem.arm_groups`. Ties go to a random item.
+
     Args:
-        problem: What the agent may know: the numbers of the items in ``arm_values``, and their ``arm_groups``.
-        streams: Random streams of the batch; ties go to a random item.
         theta: How much it counts that items differ, from 0 to 1.
         neighbours: How many items count as the nearest of each, when errors are linked.
     """
@@ -66,15 +66,15 @@ class GPCDPP:
         x = (x - x.mean(axis=0)) / np.where(x.std(axis=0) > 0, x.std(axis=0), 1.0)
         self._kernel = _similarity(x)
         if problem.arm_groups is not None and len(np.unique(problem.arm_groups)) > 1:
-            self._kernel = self._kernel * _similarity(_places(x, problem.arm_groups))
+            self._kernel = self._kernel * _similarity(_group_moments(x, problem.arm_groups))
         self.theta, self._links = theta, links_between(x, neighbours)
         self._problem, self._stream = problem, streams.ties
         self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
-        self.used = zeros(streams.size)  # how many answers m counts: it moves once for all that came together
+        self.used = zeros(streams.size)  # how many labels m counts: it moves once for all that came together
         self._open: list[Any] = [None] * streams.size  # unchecked items, and L: made when they are needed
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Add an item to those that wait for an answer."""
+        """Add an item to those that wait for their labels."""
         luck = self._stream.uniforms(t, len(self.known))
         size = self.known.shape[1]
         away = np.zeros(self.known.shape, dtype=np.bool_)
@@ -105,10 +105,10 @@ class GPCDPP:
 
     def _learn(self, b: int) -> None:
         """Move the mean of unchecked items."""
-        checked, told = self.known[:, b] != 0.0, FOUND * self.known[:, b]
+        checked, labels = self.known[:, b] != 0.0, ERROR * self.known[:, b]
         for group in groups_of(self._links, self.known[:, b] > 0.0):
-            told[group] = -FOUND if len(group) >= FINISHED else FOUND
-        weights = np.linalg.solve(self._checked(checked), (told - self.mean[:, b])[checked])
+            labels[group] = -ERROR if len(group) >= FINISHED else ERROR
+        weights = np.linalg.solve(self._checked(checked), (labels - self.mean[:, b])[checked])
         self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)
         self.used[b], self._open[b] = checked.sum(), None
 
@@ -147,7 +147,7 @@ def _similarity(points: FloatArray) -> FloatArray:
     return kernel
 
 
-def _places(x: FloatArray, groups: IntArray) -> FloatArray:
+def _group_moments(x: FloatArray, groups: IntArray) -> FloatArray:
     """Mean and covariance of each item's group in the two main directions, (K, 6)."""
     centred = x - x.mean(axis=0)
     main = centred @ np.linalg.svd(centred, full_matrices=False)[2][:2].T

@@ -35,9 +35,9 @@ MOST_TERMS = 2000
 class LeverageSampling:
     """Fits a polynomial to labels that it draws by leverage, spread over the pool.
 
+    The number of labels is the horizon.
+
     Args:
-        problem: What the agent may know: the numbers of the items, and the number of labels, which is the horizon.
-        streams: Random streams of the batch; items are drawn from ``agent``.
         degree: Total degree of the polynomial.
         draw: "spread" over the pool by duels; "independent", each item by itself; or "volume", sets with a large
             determinant. The last two are controls.
@@ -65,20 +65,20 @@ class LeverageSampling:
         points = problem.arm_values.reshape(problem.n_arms, -1)
         if degree < 1 or comb(points.shape[1] + degree, degree) > MOST_TERMS:
             raise ValueError(f"degree must be at least 1, and give at most {MOST_TERMS:,} terms, got {degree}")
-        self._terms, count = polynomials(points, degree), min(problem.horizon, problem.n_arms)
+        self._terms, n_labels = polynomials(points, degree), min(problem.horizon, problem.n_arms)
         leverage = leverages(self._terms)
-        self._chance = chances(leverage if scores == "leverage" else np.ones(len(points)), count)
+        self._chance = chances(leverage if scores == "leverage" else np.ones(len(points)), n_labels)
         order, luck = tree_order(points), streams.agent.uniforms(1, 2 * problem.n_arms)
         self._items = np.zeros((problem.horizon, streams.size), dtype=np.int64)
         for b in range(streams.size):
-            one, other = np.split(luck[:, b], 2)
+            for_draw, for_order = np.split(luck[:, b], 2)
             if draw == "volume":
-                drawn = volume(self._terms, count, one)
+                drawn = volume(self._terms, n_labels, for_draw)
             elif draw == "independent":
-                drawn = np.flatnonzero(one < self._chance)
+                drawn = np.flatnonzero(for_draw < self._chance)
             else:
-                drawn = pivotal(self._chance, order, one)
-            drawn = drawn[np.argsort(other[drawn], kind="stable")]
+                drawn = pivotal(self._chance, order, for_draw)
+            drawn = drawn[np.argsort(for_order[drawn], kind="stable")]
             if len(drawn):  # independent draws can be too few: then some are asked again
                 self._items[:, b] = np.resize(drawn, problem.horizon)
         if draw == "volume":

@@ -19,7 +19,7 @@ from bandits.numerics.kernels import HUGE, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from ._population import ActiveArms, given
+from ._population import ActiveArms, required
 from ._sticky import Sticky, active_lists, miss_probability
 
 __all__ = ["Gossip", "phase_end"]
@@ -80,10 +80,10 @@ def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
 
 
 @kernel
-def adopt(news: IntArray, slot: int, kept_pulls: FloatArray, kept_sum: FloatArray, slots: Slots) -> None:
+def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots) -> None:
     """Put the arm in ``news`` (N, B), -1 for none, into a slot, unless the list has it.
 
-    What is known of an arm without a slot lies in ``kept_pulls`` and ``kept_sum``, each (N, K, B).
+    What is known of an arm without a slot lies in ``stored_pulls`` and ``stored_sum``, each (N, K, B).
     """
     for i in range(news.shape[0]):
         for b in range(news.shape[1]):
@@ -94,9 +94,9 @@ def adopt(news: IntArray, slot: int, kept_pulls: FloatArray, kept_sum: FloatArra
             if known:
                 continue
             leaves = slots.arms[i, slot, b]
-            kept_pulls[i, leaves, b] = slots.pulls[i, slot, b]
-            kept_sum[i, leaves, b] = slots.reward_sum[i, slot, b]
-            n, total = kept_pulls[i, arm, b], kept_sum[i, arm, b]
+            stored_pulls[i, leaves, b] = slots.pulls[i, slot, b]
+            stored_sum[i, leaves, b] = slots.reward_sum[i, slot, b]
+            n, total = stored_pulls[i, arm, b], stored_sum[i, arm, b]
             slots.arms[i, slot, b] = arm
             slots.pulls[i, slot, b] = slots.before[i, slot, b] = n
             slots.reward_sum[i, slot, b] = total
@@ -106,30 +106,40 @@ def adopt(news: IntArray, slot: int, kept_pulls: FloatArray, kept_sum: FloatArra
 class Gossip(ActiveArms):
     """Every learner plays UCB on a short list of arms, which gossip renews at the end of each phase.
 
+    Args:
+        alpha: Exploration constant; the guarantee needs more than 3.
+        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
+        sticky: How sticky sets are assigned: "oracle" (covers every bandit), "random", or "global" (does not cover
+            every bandit).
+        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
+        gamma: Largest probability that "random" sets miss a bandit's best arm.
+
     Attributes:
         n_sticky: Slots that never change, S.
+        n_dynamic: Slots that gossip fills.
         offers: What each learner recommends, the arm it played most in its last completed phase, shape (N, B).
         remarks: What a user should know before this agent plays.
     """
+
+    n_dynamic = 2
 
     def __init__(
         self,
         problem: Problem,
         streams: Streams,
         *,
-        alpha: float,
-        beta: float,
-        sticky: Sticky,
-        sticky_size: int | None,
-        gamma: float,
-        dynamic: int = 2,
+        alpha: float = 4.0,
+        beta: float = 3.0,
+        sticky: Sticky = "oracle",
+        sticky_size: int | None = None,
+        gamma: float = 0.05,
     ) -> None:
         if not 1 < beta < math.inf:
             raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
-        design = given(problem.design, "design")
-        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, sticky_size, gamma, dynamic)
+        design = required(problem.design, "design")
+        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, sticky_size, gamma, self.n_dynamic)
         super().__init__(problem, streams, arms, alpha=alpha)
-        self.beta, self.network = beta, given(problem.network, "network")
+        self.beta, self.network = beta, required(problem.network, "network")
         self._bandit = problem.bandit  # None for agents that do not know who shares theirs
         self.remarks: list[str] = []
         if sticky == "random":
@@ -140,8 +150,8 @@ class Gossip(ActiveArms):
             )
         self._random_sets = sticky == "random"
         self._before = np.zeros_like(self.pulls)
-        kept = (arms.shape[0], problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
-        self._kept_pulls, self._kept_sum = np.zeros(kept), np.zeros(kept)
+        stored = (arms.shape[0], problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
+        self._stored_pulls, self._stored_sum = np.zeros(stored), np.zeros(stored)
         self.offers = self.arms[:, 0].copy()
         self._everyone = np.ones(self.offers.shape, dtype=np.bool_)
         self._phase = 1
@@ -181,14 +191,14 @@ class Gossip(ActiveArms):
     def take(self, news: IntArray, slot: int) -> None:
         """Put arms (N, B), -1 for none, into a slot of the lists that lack them."""
         if self.has_dynamic:
-            adopt(news, slot, self._kept_pulls, self._kept_sum, self._slots())
+            adopt(news, slot, self._stored_pulls, self._stored_sum, self._slots())
 
     def keeps(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its sticky set for certain: shape (N, B)."""
         if self._random_sets:
             return np.ones(self.offers.shape, dtype=np.bool_)  # how likely that is, is remarked instead
-        found: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
-        return found
+        sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
+        return sticks
 
     def _slots(self) -> Slots:
         return Slots(self.pulls, self._before, self.reward_sum, self.width, self.arms)

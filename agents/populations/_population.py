@@ -24,6 +24,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_positive
+from .._policy import Family
 from ..stochastic.ucb1 import MAX_TABLE, inverse_roots
 
 __all__ = [
@@ -31,8 +32,8 @@ __all__ = [
     "absorb_slots",
     "bonus_factor",
     "choose_slots",
-    "given",
     "players_who_collide",
+    "required",
     "reward_width",
 ]
 
@@ -47,14 +48,12 @@ def index_of(reward_sum: float, width: float, factor: float) -> float:
 
 
 @kernel
-def choose_slots(
-    reward_sum: FloatArray, width: FloatArray, factor: float, slot: IntArray, best: FloatArray, at: FloatArray
-) -> None:
+def choose_slots(reward_sum: FloatArray, width: FloatArray, factor: float, slot: IntArray) -> None:
     """Slot with the largest index for every learner and lane, the first of equals: (N, A, B) to (N, B).
 
-    Four slots at a time: the scratch rows ``best`` and ``at`` (B,) are read and written a quarter as often.
+    Four slots at a time: the rows ``best`` and ``at`` (B,) are read and written a quarter as often.
     """
-    n_slots = width.shape[1]
+    n_slots, best, at = width.shape[1], np.empty(slot.shape[1]), np.empty(slot.shape[1])
     by_four = n_slots - n_slots % 4
     for i in range(width.shape[0]):
         for b in range(best.size):
@@ -63,23 +62,23 @@ def choose_slots(
         for k in range(0, by_four, 4):
             k0, k1, k2, k3 = float(k), float(k + 1), float(k + 2), float(k + 3)
             for b in range(best.size):
-                leader, place = best[b], at[b]
+                leader, choice = best[b], at[b]
                 index = index_of(reward_sum[i, k, b], width[i, k, b], factor)
                 better = index > leader
                 leader = index if better else leader
-                place = k0 if better else place
+                choice = k0 if better else choice
                 index = index_of(reward_sum[i, k + 1, b], width[i, k + 1, b], factor)
                 better = index > leader
                 leader = index if better else leader
-                place = k1 if better else place
+                choice = k1 if better else choice
                 index = index_of(reward_sum[i, k + 2, b], width[i, k + 2, b], factor)
                 better = index > leader
                 leader = index if better else leader
-                place = k2 if better else place
+                choice = k2 if better else choice
                 index = index_of(reward_sum[i, k + 3, b], width[i, k + 3, b], factor)
                 better = index > leader
                 best[b] = index if better else leader
-                at[b] = k3 if better else place
+                at[b] = k3 if better else choice
         for k in range(by_four, n_slots):
             last = float(k)
             for b in range(best.size):
@@ -123,7 +122,7 @@ def absorb_slots(
             width[m, s, b] = roots[place(n)] if n < roots.size else 1.0 / np.sqrt(n)
 
 
-class ActiveArms:
+class ActiveArms(Family):
     """Every learner plays UCB on its active arms.
 
     Attributes:
@@ -136,7 +135,7 @@ class ActiveArms:
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, *, alpha: float) -> None:
         check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
-        n_learners = given(problem.n_learners, "n_learners")
+        n_learners = required(problem.n_learners, "n_learners")
         self.alpha, self.scale = alpha, reward_width(problem)
         self.n_arms = problem.n_arms
         per_lane = arms if arms.ndim == 3 else arms[:, :, None]
@@ -147,12 +146,11 @@ class ActiveArms:
         self._learner = np.arange(shape[0])
         self._slot = empty((shape[0], shape[2]), np.int64)
         self._action = empty(self._slot.shape, np.int64)
-        self._best, self._at = empty(shape[2]), empty(shape[2])
         self._roots = inverse_roots(1024)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         factor = bonus_factor(self.scale, self.alpha, t)
-        choose_slots(self.reward_sum, self.width, factor, self._slot, self._best, self._at)
+        choose_slots(self.reward_sum, self.width, factor, self._slot)
         take_arms(self.arms, self._slot, self._action)
         return self._action
 
@@ -165,15 +163,15 @@ class ActiveArms:
 
     def holds(self, arm: IntArray) -> BoolArray:
         """Whether each learner's list has the arm named for it, (N,): shape (N, B)."""
-        found: BoolArray = (self.arms == arm[:, None, None]).any(axis=1)
-        return found
+        held: BoolArray = (self.arms == arm[:, None, None]).any(axis=1)
+        return held
 
 
-def given(value: T | None, name: str) -> T:
-    """What the problem says of a population.
+def required(value: T | None, name: str) -> T:
+    """A field of the problem that an agent for populations needs.
 
     Raises:
-        UnsupportedProblem: It does not say it.
+        UnsupportedProblem: It is None.
     """
     if value is None:
         raise UnsupportedProblem(f"plays a population, and the problem has no {name}: play it on collaborative")
@@ -186,7 +184,7 @@ def players_who_collide(problem: Problem) -> int:
     Raises:
         UnsupportedProblem: Nobody plays at the same time, or the others do not disturb.
     """
-    n_players = given(problem.n_learners, "n_learners")
+    n_players = required(problem.n_learners, "n_learners")
     if problem.network is not None:
         raise UnsupportedProblem("is for players who collide, and these do not: play gosine, or this on channels")
     return n_players

@@ -25,7 +25,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_positive
 from ..stochastic.ucb1 import inverse_roots
-from ._population import absorb_slots, bonus_factor, choose_slots, given, reward_width
+from ._population import absorb_slots, bonus_factor, choose_slots, required, reward_width
 
 __all__ = ["CentralisedUCB"]
 
@@ -35,8 +35,6 @@ class CentralisedUCB:
     """One UCB per bandit on the rewards of all its learners: a reference that shares everything.
 
     Args:
-        problem: What the agent may know of the population, and who learns which bandit.
-        streams: Random streams of the batch.
         alpha: Exploration constant.
         stagger: Let learners play in turn within a round, each seeing the rewards of those before it.
     """
@@ -49,9 +47,9 @@ class CentralisedUCB:
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0, stagger: bool = False) -> None:
         check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         self.alpha, self.scale, self.stagger = alpha, reward_width(problem), stagger
-        self._bandit = given(problem.bandit, "bandit")
-        self._play = given(problem.play_in_turn, "play_in_turn") if stagger else None
-        rank = given(problem.design, "design").rank
+        self._bandit = required(problem.bandit, "bandit")
+        self._play = required(problem.play_in_turn, "play_in_turn") if stagger else None
+        rank = required(problem.design, "design").rank
         self._turns = [np.flatnonzero(rank == q) for q in range(int(rank.max()) + 1)]
         shape = (int(self._bandit.max()) + 1, problem.n_arms, streams.size)
         self.pulls, self.reward_sum = np.zeros(shape), np.zeros(shape)
@@ -59,14 +57,13 @@ class CentralisedUCB:
         self._roots = inverse_roots(1024)
         self._choice = np.empty((shape[0], streams.size), dtype=np.int64)
         self._action = np.empty((self._bandit.size, streams.size), dtype=np.int64)
-        self._best, self._at = np.empty(streams.size), np.empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         factor = bonus_factor(self.scale, self.alpha, t)
         if self._play is not None:
             self._play_in_turn(t, factor, self._play)
         else:
-            choose_slots(self.reward_sum, self.width, factor, self._choice, self._best, self._at)
+            choose_slots(self.reward_sum, self.width, factor, self._choice)
             np.take(self._choice, self._bandit, axis=0, out=self._action)
         return self._action
 
@@ -82,7 +79,7 @@ class CentralisedUCB:
     def _play_in_turn(self, t: int, factor: float, play: Callable[[int, IntArray, IntArray], FloatArray]) -> None:
         """One learner of each bandit after the other; learners of different bandits do not wait for each other."""
         for learners in self._turns:
-            choose_slots(self.reward_sum, self.width, factor, self._choice, self._best, self._at)
+            choose_slots(self.reward_sum, self.width, factor, self._choice)
             bandit = self._bandit[learners]
             arm = self._choice[bandit]
             self._action[learners] = arm

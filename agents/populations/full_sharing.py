@@ -16,7 +16,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._population import given
+from ._population import required
 from .centralised_ucb import CentralisedUCB
 
 __all__ = ["FullSharing"]
@@ -27,8 +27,6 @@ class FullSharing(CentralisedUCB):
     """Every learner plays UCB on the rewards of all learners of its bandit, which they send: an upper reference.
 
     Args:
-        problem: What the agent may know of the population, and who learns which bandit.
-        streams: Random streams of the batch.
         alpha: Exploration constant.
     """
 
@@ -37,11 +35,11 @@ class FullSharing(CentralisedUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0) -> None:
         super().__init__(problem, streams, alpha=alpha)
-        self._network = given(problem.network, "network")
-        self._others = given(problem.design, "design").group_size[:, None] - 1
+        self._network = required(problem.network, "network")
+        self._others = required(problem.design, "design").group_size[:, None] - 1
         self._bits = self._network.bits_per_message + (64 if problem.noise_sd is not None else 1)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb the round of all learners and count who told whom."""
+        """Absorb the round of all learners and count their messages."""
         super().update(t, action, feedback)
         self._network.charge(self._others, self._bits)

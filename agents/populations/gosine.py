@@ -36,8 +36,6 @@ class Gosine(Gossip):
     """GosInE: gossip of arms among learners of one bandit.
 
     Args:
-        problem: What the agent may know of the population.
-        streams: Random streams of the batch.
         alpha: Exploration constant; 4 in the authors' code.
         beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1, and is 3 in the authors' code.
         sticky_size: Number of arms in a sticky set. Default: ceil(K / N).
@@ -54,7 +52,7 @@ class Gosine(Gossip):
         sticky_size: int | None = None,
         sequential: bool = False,
     ) -> None:
-        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size, gamma=0.5)
+        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size)
         self.sequential = sequential
 
     def finish_phase(self, t: int) -> None:

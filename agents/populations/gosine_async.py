@@ -48,8 +48,6 @@ class GosineAsync(Gossip):
     """Asynchronous GosInE: learners end their phases at random times.
 
     Args:
-        problem: What the agent may know of the population.
-        streams: Random streams of the batch.
         alpha: Exploration constant; 4 in the authors' code.
         beta: Exponent of the phases; must exceed 1, and is 3 in the authors' code.
         slack: Largest extra length of a phase, as a share of its length in `gosine`; 0.5 in the authors' code.
@@ -67,7 +65,7 @@ class GosineAsync(Gossip):
         sticky_size: int | None = None,
     ) -> None:
         check_at_least("slack", slack, 0)
-        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size, gamma=0.5)
+        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size)
         self.slack = slack
         self._key = streams.agent.key
         self._phases = np.zeros_like(self.offers)

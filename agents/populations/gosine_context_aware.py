@@ -5,10 +5,10 @@ peers tell. At the end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
     2. the arm played most among U, L and B becomes U; the others keep their slots;
-    3. each learner asks a random partner. A peer's answer comes to the learner itself; any other goes to the member of
+    3. each learner asks a random partner. A peer's reply comes to the learner itself; any other goes to the member of
        its group of rank ``arm mod r``, so that a foreign best arm is tried by one member of the group only;
     4. each learner asks a random peer, whose recommendation replaces B unless the learner has it;
-    5. of the answers of step 3 that reached it, each learner takes one at random, which replaces L unless it has it.
+    5. of the replies of step 3 that reached it, each learner takes one at random, which replaces L unless it has it.
 
 It aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle arm more.
 How the paper's algorithm shares arms among peers was not at hand, so steps 2 to 5 are this project's derivation.
@@ -31,7 +31,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least
 from ._gossip import Gossip
-from ._population import given
+from ._population import required
 from ._sticky import Sticky
 
 __all__ = ["GosineContextAware"]
@@ -39,15 +39,15 @@ __all__ = ["GosineContextAware"]
 
 @kernel
 def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntArray, picked: IntArray) -> None:
-    """One answer at random of those that reached each learner, -1 for none: members (N, r), the rest (N, B)."""
+    """One reply at random of those that reached each learner, -1 for none: members (N, r), the rest (N, B)."""
     for i in range(arm.shape[0]):
         for b in range(arm.shape[1]):
-            count = 0
+            n_replies = 0
             for n in members[i]:
-                count += n >= 0 and receiver[n, b] == i
+                n_replies += n >= 0 and receiver[n, b] == i
             picked[i, b] = -1
-            if count:
-                left = int(uniform_at(key, b, t, i) * count)
+            if n_replies:
+                left = int(uniform_at(key, b, t, i) * n_replies)
                 for n in members[i]:
                     if n >= 0 and receiver[n, b] == i:
                         picked[i, b] = arm[n, b] if left == 0 else picked[i, b]
@@ -59,16 +59,10 @@ class GosineContextAware(Gossip):
     """Gossip across bandits in groups of peers who know that they share one (derived).
 
     Args:
-        problem: What the agent may know of the population.
-        streams: Random streams of the batch.
         r: Number of learners in a group, or all learners of a bandit if it has fewer.
-        alpha: Exploration constant; the guarantee needs more than 3.
-        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
-        sticky: How sticky sets are assigned: "oracle" (covers every bandit), "random", or "global" (does not cover
-            every bandit).
-        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
-        gamma: Largest probability that "random" sets miss a bandit's best arm.
     """
+
+    n_dynamic = 3
 
     def __init__(
         self,
@@ -82,19 +76,10 @@ class GosineContextAware(Gossip):
         sticky_size: int | None = None,
         gamma: float = 0.05,
     ) -> None:
-        design = given(problem.design, "design")
+        design = required(problem.design, "design")
         most = int(design.group_size.max())
         check_at_least("r", r, 1, "1 is a learner alone")
-        super().__init__(
-            problem,
-            streams,
-            alpha=alpha,
-            beta=beta,
-            sticky=sticky,
-            sticky_size=sticky_size,
-            gamma=gamma,
-            dynamic=3,
-        )
+        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky=sticky, sticky_size=sticky_size, gamma=gamma)
         fewest = int(design.group_size.min())
         if r > most:
             self.remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")

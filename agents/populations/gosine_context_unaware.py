@@ -19,40 +19,13 @@ References:
 
 from __future__ import annotations
 
-from bandits.numerics.streams import Streams
-from bandits.protocol import Problem
 from bandits.registry import register_agent
 
 from ._gossip import Gossip
-from ._sticky import Sticky
 
 __all__ = ["GosineContextUnaware"]
 
 
 @register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)")
 class GosineContextUnaware(Gossip):
-    """Gossip across bandits without contexts, GosInE for several bandits (derived).
-
-    Args:
-        problem: What the agent may know of the population.
-        streams: Random streams of the batch.
-        alpha: Exploration constant; the guarantee needs more than 3.
-        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
-        sticky: How sticky sets are assigned: "oracle" (covers every bandit), "random", or "global" (does not cover
-            every bandit).
-        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
-        gamma: Largest probability that "random" sets miss a bandit's best arm.
-    """
-
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        alpha: float = 4.0,
-        beta: float = 3.0,
-        sticky: Sticky = "oracle",
-        sticky_size: int | None = None,
-        gamma: float = 0.05,
-    ) -> None:
-        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky=sticky, sticky_size=sticky_size, gamma=gamma)
+    """Gossip across bandits without contexts, GosInE for several bandits (derived)."""

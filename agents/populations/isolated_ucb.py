@@ -34,8 +34,6 @@ class IsolatedUCB(ActiveArms):
     """UCB of every learner on all arms, without communication.
 
     Args:
-        problem: What the agent may know of the population.
-        streams: Random streams of the batch.
         alpha: Exploration constant; 4 is that of [1].
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
@@ -53,10 +51,10 @@ class IsolatedUCB(ActiveArms):
         """Choose one arm per learner and replication, which here is its slot: int64, shape (N, B)."""
         factor = bonus_factor(self.scale, self.alpha, t)
         if self._ties is None:
-            choose_slots(self.reward_sum, self.width, factor, self._slot, self._best, self._at)
+            choose_slots(self.reward_sum, self.width, factor, self._slot)
             return self._slot
         index = self.width * (self.reward_sum * self.width + factor)
         draws = self._ties.uniforms(t, index.shape[0] * index.shape[1]).reshape(index.shape)
         for player in range(len(index)):
-            argmax_random(index[player], draws[player], self._slot[player], self._best)
+            argmax_random(index[player], draws[player], self._slot[player], np.empty(index.shape[2]))
         return self._slot

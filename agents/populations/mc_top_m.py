@@ -36,10 +36,6 @@ __all__ = ["MCTopM"]
 class MCTopM:
     """Players who collide until each has a good arm of its own.
 
-    Args:
-        problem: What the agent may know: the number of players.
-        streams: Random streams of the batch.
-
     Attributes:
         pulls, reward_sum: Of each arm and player, in rounds in which it met nobody, (K, N, B).
         index: Indices of the last round, (K, N, B).

@@ -18,17 +18,6 @@ __all__ = ["SameBanditGosine"]
 
 @register_agent("same_bandit_gosine", source="this project, derived from Chawla et al. (2020)")
 class SameBanditGosine(GosineContextUnaware):
-    """Gossip among learners who know that they share a bandit: a reference (derived).
-
-    Args:
-        problem: What the agent may know of the population, and who learns which bandit.
-        streams: Random streams of the batch.
-        alpha: Exploration constant; the guarantee needs more than 3.
-        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
-        sticky: How sticky sets are assigned: "oracle" (covers every bandit), "random", or "global" (does not cover
-            every bandit).
-        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
-        gamma: Largest probability that "random" sets miss a bandit's best arm.
-    """
+    """Gossip among learners who know that they share a bandit: a reference (derived)."""
 
     knows_bandits = True

@@ -135,9 +135,9 @@ def learn(
                         decide(players, i, b, arm, log_horizon)
             elif doing == TALK:
                 n_players, n_open, phase = players.n_players[i, b], players.n_open[i, b], players.phase[i, b]
-                sender, _, told, bit = message(since, n_players, n_open, phase)
+                sender, _, about, bit = message(since, n_players, n_open, phase)
                 if sender != players.rank[i, b] and met[i, b] > 0.0:
-                    players.total[players.open[told, i, b], i, b] += 2.0**bit
+                    players.total[players.open[about, i, b], i, b] += 2.0**bit
                 if since + 1 == n_players * (n_players - 1) * n_open * (phase + 2):
                     decide(players, i, b, arm, log_horizon)
 
@@ -149,26 +149,26 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
     players.pulls[i, b] += 2 ** (players.phase[i, b] + 1) * n_players
     pulls = players.pulls[i, b]
     apart = 2.0 * np.sqrt(2.0 * log_horizon / pulls)  # means that differ by more do so surely
-    found, left = 0, 0
+    n_found, left = 0, 0
     mean = np.empty(n_open)
     for k in range(n_open):
         mean[k] = players.total[players.open[k, i, b], i, b] / pulls
     for k in range(n_open):
-        better, worse, one = (mean > mean[k] + apart).sum(), (mean < mean[k] - apart).sum(), players.open[k, i, b]
+        better, worse, open_arm = (mean > mean[k] + apart).sum(), (mean < mean[k] - apart).sum(), players.open[k, i, b]
         if worse >= n_open - n_players:
-            if found == players.rank[i, b]:
-                players.doing[i, b], players.seat[i, b] = STAY, one
-            found += 1
+            if n_found == players.rank[i, b]:
+                players.doing[i, b], players.seat[i, b] = STAY, open_arm
+            n_found += 1
         elif better < n_players:
-            players.open[left, i, b] = one
+            players.open[left, i, b] = open_arm
             left += 1
     if players.doing[i, b] == STAY:
         return
-    if left == 0 or n_players <= found:  # somebody miscounted in the second part
+    if left == 0 or n_players <= n_found:  # somebody miscounted in the second part
         players.doing[i, b], players.seat[i, b] = STAY, arm
         return
-    players.rank[i, b] -= found
-    players.n_players[i, b] -= found
+    players.rank[i, b] -= n_found
+    players.n_players[i, b] -= n_found
     players.n_open[i, b] = left
     players.phase[i, b] += 1
     players.doing[i, b], players.since[i, b] = EXPLORE, 0
@@ -177,12 +177,7 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
 
 @register_agent("sic_mmab", source="Boursier and Perchet (2019)")
 class SICMMAB:
-    """Players who tell each other what they learn, by colliding on purpose.
-
-    Args:
-        problem: What the agent may know: the horizon. Players find out themselves how many they are.
-        streams: Random streams of the batch.
-    """
+    """Players who tell each other what they learn, by colliding on purpose."""
 
     plays_population = True
     uses_horizon = True

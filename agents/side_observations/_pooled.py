@@ -20,12 +20,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.arrays import empty, full, zeros
+from bandits.numerics.arrays import full, zeros
 from bandits.numerics.kernels import HUGE, inverse_root, kernel, place
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from ..stochastic._index import Tie, play_largest
+from .._policy import ScorePolicy
+from ..stochastic._index import Tie
 
 __all__ = ["PooledPolicy", "SideInformation"]
 
@@ -105,12 +106,12 @@ def absorb_seen(
     information: FloatArray,
     mean: FloatArray,
     width: FloatArray,
-    weight: FloatArray,
 ) -> None:
-    """Absorb all observations of a round: seen and the state are (K, B), weight is scratch (B,).
+    """Absorb all observations of a round: seen and the state are (K, B).
 
     weights (K, K) has a row for each arm that is seen. Its look-up is a loop of its own: else none is vectorised.
     """
+    weight = np.empty(action.size)
     for k in range(seen.shape[0]):
         if visible[k]:
             for b in range(action.size):
@@ -136,13 +137,8 @@ def absorb_own(
         mean[a, b] += weights[a] * root * root * (reward[b] - mean[a, b])
 
 
-class PooledPolicy:
+class PooledPolicy(ScorePolicy):
     """Estimates from all observations, and play of the arm with the largest index.
-
-    Args:
-        problem: What the agent may know: who sees whom, how well.
-        streams: Random streams of the batch.
-        tie: Among equal indices play the "first" arm, or a "random" one.
 
     Attributes:
         side: Who sees whom.
@@ -154,14 +150,13 @@ class PooledPolicy:
     learns_from = ("reward", "observations")
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
+        super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
         self.n_arms, shape = problem.n_arms, (problem.n_arms, streams.size)
         self.information, self.mean, self.width = zeros(shape), zeros(shape), full(shape, 1e100)
         self.mean[~self.side.visible], self.width[~self.side.visible] = -HUGE, 0.0
         weights = self.weigh()
         self._weights, self._own_weights = np.ascontiguousarray(weights.T), np.diag(weights).copy()
-        self._problem, self._tie = problem, streams.ties if tie == "random" else None
-        self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
 
     def weigh(self) -> FloatArray:
         """What an observation counts, (K, K): its precision."""
@@ -177,13 +172,9 @@ class PooledPolicy:
             return self._action
         return self.choose(t)
 
-    def largest(self, t: int, index: FloatArray) -> IntArray:
-        """Arm with the largest index, ties broken as configured."""
-        return play_largest(self._problem, self._tie, t, index, self._action, self._best)
-
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         state = self.information, self.mean, self.width
         if feedback.observations is None:
             absorb_own(self._own_weights, action, feedback.reward, *state)
         else:
-            absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state, self._best)
+            absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state)

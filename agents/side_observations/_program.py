@@ -22,8 +22,6 @@ class ProgramPolicy(PooledPolicy):
     """Estimates from all observations, and the exploration that the lower bound prescribes at them.
 
     Args:
-        problem: What the agent may know: who sees whom, how well.
-        streams: Random streams of the batch.
         gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
 
     Attributes:

@@ -34,19 +34,8 @@ _NOTHING = 1e-12  # plays per unit of f(t) that count as none
 
 
 @kernel
-def list_uncertain(certain: BoolArray, lanes: IntArray) -> int:
-    """Write the lanes that are not certain and return how many."""
-    count = 0
-    for b in range(certain.size):
-        lanes[count] = b
-        count += not certain[b]
-    return count
-
-
-@kernel
 def force(
-    lanes: IntArray,
-    count: int,
+    certain: BoolArray,
     a: float,
     b: float,
     information: FloatArray,
@@ -55,16 +44,17 @@ def force(
     explored: IntArray,
     exploring: IntArray,
     action: IntArray,
-) -> int:
-    """Send lanes that know some arm too little to its best observer; keep the others in ``lanes``, return how many.
+) -> IntArray:
+    """Of the lanes that are not certain, send those that know an arm too little to its best observer; list the rest.
 
     per_look (K,) is 1 over the precision of an arm's best observer: infinite for an arm that nobody sees, whose looks
     are then no number and never the least.
     """
-    n_arms, left = per_look.size, 0
-    for s in range(count):
-        lane = lanes[s]
-        exploring[lane] = 1
+    n_arms, lanes, left = per_look.size, np.empty(action.size, np.int64), 0
+    for lane in range(action.size):
+        exploring[lane] = not certain[lane]
+        if certain[lane]:
+            continue
         weakest, least = 0, np.inf
         for j in range(n_arms):
             looks = information[j, lane] * per_look[j]
@@ -75,7 +65,7 @@ def force(
         else:
             lanes[left] = lane
             left += 1
-    return left
+    return lanes[:left]
 
 
 @kernel
@@ -88,14 +78,13 @@ def track(
     width: FloatArray,
     mute: BoolArray,
     best_observer: IntArray,
-    leader: IntArray,
     action: IntArray,
 ) -> None:
-    """Play the arm with the fewest pulls of those that want more, and of the leader unless it shows nothing."""
+    """Replace the leader by the arm with the fewest pulls of those that want more; the leader is one unless mute."""
     n_arms = mean.shape[0]
     for s in range(lanes.size):
         b = lanes[s]
-        lead = leader[b]
+        lead = action[b]
         arm = -1 if mute[lead] else lead
         for i in range(n_arms):
             wanted = allocation[i, b]
@@ -116,12 +105,9 @@ class TrackingPolicy(ProgramPolicy):
     """Plays the leader when certain, else explores as the program of the lower bound says.
 
     Args:
-        problem: What the agent may know: who sees whom, how well.
-        streams: Random streams of the batch; no randomness is used.
-        a: After n rounds of exploration each arm must have been seen as well as by ``a n^b / K`` plays of its best
-            observer; in (0, 1/2].
+        a: In (0, 1/2]. After n rounds of exploration, each arm must be known as well as after ``a n^b / K`` plays of
+            its best observer.
         b: Exponent of that rule, in (0, 1).
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
         always_solve: Solve the program in every round, not only where it is used: to measure what that costs.
 
     Attributes:
@@ -140,40 +126,30 @@ class TrackingPolicy(ProgramPolicy):
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)
-        self._mute = self.side.sees.sum(axis=1) == 0
-        self._per_look = _inverse(self.side.precision.max(axis=0))
-        self._leader = np.empty(size, dtype=np.int64)
-        self._certain = np.empty(size, dtype=np.bool_)
-        self._lanes, self._all = np.empty(size, dtype=np.int64), np.arange(size)
+        self._mute = self.side.sees.sum(axis=1) == 0  # arms that show nothing
+        with np.errstate(divide="ignore"):
+            self._per_look = 1.0 / self.side.precision.max(axis=0)
+        self._all = np.arange(size)
 
     def budget(self, t: int) -> float:
         """Plays that one unit of the allocation stands for in round t."""
         raise TypeError(f"{type(self).__name__} does not define budget(t)")
 
-    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        """Write whether each lane's leader is certainly the best arm, (B,)."""
-        raise TypeError(f"{type(self).__name__} does not define certify(budget, leader, certain)")
+    def certify(self, budget: float, leader: IntArray) -> BoolArray:
+        """Whether each lane's leader is certainly the best arm, (B,)."""
+        raise TypeError(f"{type(self).__name__} does not define certify(budget, leader)")
 
     def choose(self, t: int) -> IntArray:
         side, action, budget = self.side, self._action, self.budget(t)
         argmax(self.mean, action, self._best)
-        self._leader[:] = action
-        self.certify(budget, self._leader, self._certain)
-        uncertain = list_uncertain(self._certain, self._lanes)
-        self._exploring.fill(0)
         seen = self.information, self._per_look, side.best_observer, self.explored, self._exploring
-        lanes = self._lanes[: force(self._lanes, uncertain, self.a, self.b, *seen, action)]
+        lanes = force(self.certify(budget, action), self.a, self.b, *seen, action)
         if lanes.size or self.always_solve:
             self.solve(self._all if self.always_solve else lanes)
             state = self.pulls, self.mean, self.width, self._mute, side.best_observer
-            track(lanes, budget, self.allocation, *state, self._leader, action)
+            track(lanes, budget, self.allocation, *state, action)
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.explored += self._exploring
         super().update(t, action, feedback)
-
-
-def _inverse(precision: FloatArray) -> FloatArray:
-    with np.errstate(divide="ignore"):
-        return 1.0 / precision

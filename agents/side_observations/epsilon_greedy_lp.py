@@ -50,12 +50,9 @@ class EpsilonGreedyLP(PooledPolicy):
     """Greedy play with exploration through a fractional cover of the graph.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch; exploration draws from ``agent``.
         d: Lower bound on the smallest gap.
         c: Exploration constant. 5 is for noise of standard deviation 1/2, the most that rewards in [0, 1] can have. For
             other noise, multiply 5 by four times the variance.
-        tie: Among equal means play the "first" arm, or a "random" one.
     """
 
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
@@ -68,7 +65,6 @@ class EpsilonGreedyLP(PooledPolicy):
         total = float(plays.sum())
         self.cover_plays, self._slope = plays, c * total / (d * d)
         self._cumulative = np.cumsum(plays) / total if total > 0 else np.ones(self.n_arms)
-        self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
         action = self.largest(t, self.mean)

@@ -25,13 +25,7 @@ __all__ = ["Greedy"]
 
 @register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)")
 class Greedy(PooledPolicy):
-    """Plays the arm with the largest mean of all observations; linear regret without full feedback.
-
-    Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
-        tie: Among equal means play the "first" arm, or a "random" one.
-    """
+    """Plays the arm with the largest mean of all observations; linear regret without full feedback."""
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)

@@ -42,29 +42,16 @@ __all__ = ["LPThompson"]
 
 
 @kernel
-def list_doubts(
-    leader: IntArray, sampled: IntArray, width: FloatArray, blind: BoolArray, doubtful: IntArray, lanes: IntArray
-) -> int:
-    """Write the lanes whose sample does not favour the leader, and their doubtful arms; return how many."""
-    count = 0
-    for b in range(leader.size):
-        lead, arm = leader[b], sampled[b]
-        doubtful[b] = lead if blind[lead] and width[lead, b] > width[arm, b] else arm
-        lanes[count] = b
-        count += lead != arm
-    return count
-
-
-@kernel
 def resolve_doubts(
     lanes: IntArray,
-    doubtful: IntArray,
     allocation: FloatArray,
     pulls: IntArray,
     sees: BoolArray,
+    blind: BoolArray,
     best_observer: IntArray,
     precision: FloatArray,
     mean: FloatArray,
+    width: FloatArray,
     t: int,
     leader: IntArray,
     action: IntArray,
@@ -73,11 +60,12 @@ def resolve_doubts(
     needed = 2.0 * log(t) / t
     for s in range(lanes.size):
         b = lanes[s]
-        doubt = doubtful[b]
-        if sees[leader[b], doubt]:
-            shown, gap = precision[leader[b], doubt], mean[leader[b], b] - mean[doubt, b]
+        lead, sampled = leader[b], action[b]
+        doubt = lead if blind[lead] and width[lead, b] > width[sampled, b] else sampled
+        if sees[lead, doubt]:
+            shown, gap = precision[lead, doubt], mean[lead, b] - mean[doubt, b]
             dim = shown < 0.02 * precision[best_observer[doubt], doubt] and shown * gap * gap < needed
-            action[b] = action[b] if dim or allocation[action[b], b] > 0.0 else leader[b]
+            action[b] = sampled if dim or allocation[sampled, b] > 0.0 else lead
             continue
         observer, least = best_observer[doubt], np.inf
         for i in range(pulls.shape[0]):
@@ -91,28 +79,20 @@ def resolve_doubts(
 
 @register_agent("lp_thompson", source="this project")
 class LPThompson(ProgramPolicy):
-    """Explores when a posterior sample says so, with the plays that the program of the lower bound chooses.
-
-    Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch; posterior samples draw from ``agent``.
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
-    """
+    """Explores when a posterior sample says so, with the plays that the program of the lower bound chooses."""
 
     def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
         super().__init__(problem, streams, gap_floor=gap_floor)
-        size = streams.size
-        self._key, self._normals = streams.agent.key, np.empty((2, size))
-        self._leader, self._doubtful, self._lanes = (np.empty(size, dtype=np.int64) for _ in range(3))
+        self._key, self._normals = streams.agent.key, np.empty((2, streams.size))
+        self._leader = np.empty(streams.size, dtype=np.int64)
 
     def choose(self, t: int) -> IntArray:
         side, action, leader = self.side, self._action, self._leader
         argmax(self.mean, leader, self._best)
         thompson_gaussian.choose(self._key, t, self.mean, self.width, self._normals, action, self._best)
-        count = list_doubts(leader, action, self.width, side.blind, self._doubtful, self._lanes)
-        if count:
-            lanes = self._lanes[:count]
+        lanes = np.flatnonzero(action != leader)
+        if lanes.size:
             self.solve(lanes)
-            state = self.allocation, self.pulls, side.sees, side.best_observer, side.precision, self.mean
-            resolve_doubts(lanes, self._doubtful, *state, t, leader, action)
+            graph = side.sees, side.blind, side.best_observer, side.precision
+            resolve_doubts(lanes, self.allocation, self.pulls, *graph, self.mean, self.width, t, leader, action)
         return action

@@ -28,6 +28,8 @@ References:
 
 from __future__ import annotations
 
+import numpy as np
+
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
@@ -41,26 +43,20 @@ __all__ = ["LPTracking"]
 
 
 @kernel
-def test_pairs(
-    budget: float,
-    mean: FloatArray,
-    width: FloatArray,
-    leader: IntArray,
-    leader_mean: FloatArray,
-    leader_variance: FloatArray,
-    certain: BoolArray,
-) -> None:
-    """Likelihood-ratio test of each lane's leader against every other arm; two scratch arrays (B,)."""
+def test_pairs(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
+    """Likelihood-ratio test of each lane's leader against every other arm: whether it passes all, (B,)."""
+    leader_mean, leader_variance = np.empty(leader.size), np.empty(leader.size)
+    certain = np.ones(leader.size, np.bool_)
     for b in range(leader.size):
         root = width[leader[b], b]
         leader_mean[b] = mean[leader[b], b]
         leader_variance[b] = root * root
-        certain[b] = True
     for j in range(mean.shape[0]):
         for b in range(leader.size):
             gap = leader_mean[b] - mean[j, b]
             variance = width[j, b] * width[j, b] + leader_variance[b]
             certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
+    return certain
 
 
 @register_agent("lp_tracking", source="this project (derived); guarantee of Atsidakou et al. (2022)")
@@ -68,14 +64,7 @@ class LPTracking(TrackingPolicy):
     """Tracks the linear program of the lower bound until the best arm is certain.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch; no randomness is used.
         c: Weight of ``log(log(t))`` in the budget; 0 in practice, 3 in proofs.
-        a: In (0, 1/2]. After n rounds of exploration, each arm must be known as well as after ``a n^b / K`` plays of
-            its best observer.
-        b: Exponent of that rule, in (0, 1).
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
-        always_solve: Solve the program in every round, not only when it is used, to measure the cost.
     """
 
     def __init__(
@@ -92,13 +81,12 @@ class LPTracking(TrackingPolicy):
         check_at_least("c", c, 0, "it makes exploration larger")
         super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor, always_solve=always_solve)
         self.c = c
-        self._leader_mean, self._leader_variance = self._best.copy(), self._best.copy()
 
     def budget(self, t: int) -> float:
         """Evidence asked for in round t, and pulls per unit of the allocation."""
         log_t = log(float(t))
         return log_t + self.c * log(max(log_t, 1.0))
 
-    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        """Write where the leader is separated from every other arm, (B,)."""
-        test_pairs(budget, self.mean, self.width, leader, self._leader_mean, self._leader_variance, certain)
+    def certify(self, budget: float, leader: IntArray) -> BoolArray:
+        """Where the leader is separated from every other arm, (B,)."""
+        return test_pairs(budget, self.mean, self.width, leader)

@@ -67,12 +67,9 @@ class OSSB(ProgramPolicy):
     """Optimal sampling for structured bandits: tracks the program of the lower bound.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch; no randomness is used.
         epsilon: Share of the exploration rounds that every arm gets, below 1 / K. Default: 0.01, or half of 1 / K if
             that is less.
         gamma: Extra plays beyond the allocation, as a share of it.
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
 
     Attributes:
         explored: Rounds of exploration s, int64 (B,).

@@ -28,16 +28,11 @@ __all__ = ["PooledIDS"]
 
 @register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)")
 class PooledIDS(PooledPolicy):
-    """Weighs the regret of a play against what its observations tell about the best arm.
-
-    Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
-    """
+    """Weighs the regret of a play against what its observations tell about the best arm."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
-        self._stream, self._normal = streams.agent, np.zeros((2, *self.mean.shape))
+        self._normal = np.zeros((2, *self.mean.shape))  # no parameters of Beta posteriors
 
     def choose(self, t: int) -> IntArray:
         directed(self.mean, self.width, self._normal, self.side.precision, self._stream.uniform(t), self._action)

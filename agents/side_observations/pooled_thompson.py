@@ -34,10 +34,6 @@ class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors of all observations.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
-
-    Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
     """
 
     def __init__(self, problem: Problem, streams: Streams) -> None:

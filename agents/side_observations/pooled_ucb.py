@@ -70,10 +70,7 @@ class PooledUCB(PooledPolicy):
     """UCB on precision-weighted means of all observations.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
         c: Weight of ``log(log(t))``; 0 in practice, 3 in proofs.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:

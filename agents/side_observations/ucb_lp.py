@@ -61,17 +61,17 @@ def play_phase(
     for b in range(action.size):
         arm = -1
         while arm < 0:
-            m, count, top = phase[b], 0, -1
+            m, n_left, top = phase[b], 0, -1
             for k in range(n_arms):
                 if left[k, b]:
-                    count += 1
+                    n_left += 1
                     top = k if top < 0 or mean[k, b] > mean[top, b] else top
-            if count <= 1 or m >= phases.shape[0]:
+            if n_left <= 1 or m >= phases.shape[0]:
                 arm = max(top, 0)
                 break
             n, radius, fewest = phases[m, 0], phases[m, 1], phases[m, 2]
             for k in range(n_arms):
-                if count >= fewest:
+                if n_left >= fewest:
                     if pulls[k, b] < targets[m, k]:
                         arm = k
                         break
@@ -90,8 +90,6 @@ class UCBLP(PooledPolicy):
     """Phased elimination that explores through a fractional cover of the graph.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, how precisely, and the horizon.
-        streams: Random streams of the batch; no randomness is used.
         scale: Standard deviation of every observation. Default: the largest noise level.
         cover_while: Use the cover while its sum is at most the number of arms left ("arms"), or at most twice that
             number times the resolution of the phase ("gaps").
@@ -125,17 +123,8 @@ class UCBLP(PooledPolicy):
         return self.side.sees.astype(np.float64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        play_phase(
-            self._phases,
-            self._targets,
-            self._stand_in,
-            self.mean,
-            self.information,
-            self.pulls,
-            self.left,
-            self.phase,
-            self._action,
-        )
+        state = self.mean, self.information, self.pulls, self.left, self.phase
+        play_phase(self._phases, self._targets, self._stand_in, *state, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -20,7 +20,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import copy_vector, kernel
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -32,11 +32,9 @@ __all__ = ["UCBMaxN"]
 
 
 @kernel
-def best_seen(
-    mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntArray, chosen: IntArray, best: FloatArray
-) -> None:
-    """Replace each lane's arm by the one with the largest mean that it sees: seen_by (K, K) has a row for each seen."""
-    action = np.empty_like(chosen)
+def best_seen(mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntArray, chosen: IntArray) -> IntArray:
+    """Of the arms that each lane's arm sees, the one with the largest mean: seen_by (K, K) has a row for each seen."""
+    action, best = np.empty_like(chosen), np.empty(chosen.size)
     for b in range(chosen.size):
         a = chosen[b]
         action[b] = a if seen_by[a, a] else best_observer[a]
@@ -46,20 +44,12 @@ def best_seen(
             better = seen_by[k, chosen[b]] and mean[k, b] > best[b]
             best[b] = mean[k, b] if better else best[b]
             action[b] = k if better else action[b]
-    copy_vector(action, chosen)
+    return action
 
 
 @register_agent("ucb_max_n", source="Caron et al. (2012), UCB-MaxN")
 class UCBMaxN(UCBN):
-    """UCB-N that plays the best arm that the chosen arm sees; linear regret on asymmetric matrices.
-
-    Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
-        scale: Standard deviation of every observation. Default: for each arm, the largest noise level with which it is
-            seen.
-        tie: Among equal indices take the "first" arm, or a "random" one.
-    """
+    """UCB-N that plays the best arm that the chosen arm sees; linear regret on asymmetric matrices."""
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         super().__init__(problem, streams, scale=scale, tie=tie)
@@ -67,6 +57,4 @@ class UCBMaxN(UCBN):
         self._seen_by = np.ascontiguousarray(self.side.sees.T)
 
     def choose(self, t: int) -> IntArray:
-        action = super().choose(t)
-        best_seen(self.mean, self._seen_by, self.side.best_observer, action, self._best)
-        return action
+        return best_seen(self.mean, self._seen_by, self.side.best_observer, super().choose(t))

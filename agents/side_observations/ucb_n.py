@@ -36,11 +36,8 @@ class UCBN(PooledUCB):
     """UCB on plain means of all observations.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch.
         scale: Standard deviation of every observation. Default: for each arm, the largest noise level with which it is
             seen.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:

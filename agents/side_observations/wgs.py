@@ -20,6 +20,8 @@ from __future__ import annotations
 
 import math
 
+import numpy as np
+
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
@@ -33,20 +35,12 @@ __all__ = ["WGS"]
 
 
 @kernel
-def test_each(
-    budget: float,
-    mean: FloatArray,
-    width: FloatArray,
-    leader: IntArray,
-    leader_mean: FloatArray,
-    least_gap: FloatArray,
-    certain: BoolArray,
-) -> None:
-    """Whether each arm, and the leader, was seen well enough for its gap; two scratch arrays (B,)."""
+def test_each(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
+    """Whether each arm, and the leader, was seen well enough for its gap, (B,)."""
+    leader_mean, least_gap = np.empty(leader.size), np.full(leader.size, math.inf)
+    certain = np.ones(leader.size, np.bool_)
     for b in range(leader.size):
         leader_mean[b] = mean[leader[b], b]
-        least_gap[b] = math.inf
-        certain[b] = True
     for j in range(mean.shape[0]):
         for b in range(leader.size):
             gap = leader_mean[b] - mean[j, b] if leader[b] != j else math.inf
@@ -55,6 +49,7 @@ def test_each(
     for b in range(leader.size):
         width_b = width[leader[b], b]
         certain[b] &= least_gap[b] * least_gap[b] >= 2.0 * budget * width_b * width_b
+    return certain
 
 
 @register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1")
@@ -62,13 +57,7 @@ class WGS(TrackingPolicy):
     """Tracks the linear program of the lower bound at ``4 alpha`` times its rate.
 
     Args:
-        problem: What the agent may know: which arms each arm sees, and how precisely.
-        streams: Random streams of the batch; no randomness is used.
         alpha: Exploration constant; the proof needs more than 2.
-        a: In (0, 1/2]. After n rounds of exploration, each arm must be known as well as after ``a n^b / K`` plays of
-            its best observer.
-        b: Exponent of that rule, in (0, 1).
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
     """
 
     def __init__(
@@ -84,12 +73,11 @@ class WGS(TrackingPolicy):
         check_positive("alpha", alpha, "the proof asks for more than 2")
         super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor)
         self.alpha = alpha
-        self._leader_mean, self._least_gap = self._best.copy(), self._best.copy()
 
     def budget(self, t: int) -> float:
         """Plays per unit of the allocation in round t."""
         return 4.0 * self.alpha * log(float(t))
 
-    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        """Write where every arm was seen well enough, (B,)."""
-        test_each(budget, self.mean, self.width, leader, self._leader_mean, self._least_gap, certain)
+    def certify(self, budget: float, leader: IntArray) -> BoolArray:
+        """Where every arm was seen well enough, (B,)."""
+        return test_each(budget, self.mean, self.width, leader)

@@ -103,7 +103,7 @@ def in_box(
         x[j] = bound[j] if x[j] > bound[j] else -bound[j] if x[j] < -bound[j] else x[j]
         state[j] = 1.0 if x[j] >= bound[j] else -1.0 if x[j] <= -bound[j] else 0.0
     freed = -1
-    for count in range(20 * m):
+    for steps in range(20 * m):
         for i in range(m):  # minus half of the gradient
             slope[i] = moment[i]
             for j in range(m):
@@ -127,7 +127,7 @@ def in_box(
             state[wall] = 1.0 if slope[wall] > 0.0 else -1.0
             x[wall] = state[wall] * bound[wall]
             if wall == freed and length <= 0.0:
-                return count
+                return steps
             continue
         worst, freed = TOLERANCE * scale, -1
         for i in range(m):
@@ -139,7 +139,7 @@ def in_box(
                 if pull > worst:
                     worst, freed = pull, i
         if freed < 0:
-            return count
+            return steps
         state[freed] = 0.0
     return 20 * m
 

@@ -44,7 +44,7 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import argmax, kernel, log
+from bandits.numerics.kernels import argmax, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -69,17 +69,6 @@ def chebyshev(context: FloatArray, low: float, high: float, out: FloatArray) -> 
         for j in range(out.shape[0]):
             out[j, b] = now
             before, now = now, 2.0 * x * now - before
-
-
-@kernel
-def predict(theta: FloatArray, features: FloatArray, out: FloatArray) -> None:
-    """``out[k] = sum over j of theta[k, j] features[j]``: theta (K, m, B), features (m, B), out (K, B)."""
-    for k in range(theta.shape[0]):
-        for b in range(out.shape[1]):
-            out[k, b] = 0.0
-        for j in range(theta.shape[1]):
-            for b in range(out.shape[1]):
-                out[k, b] += theta[k, j, b] * features[j, b]
 
 
 @kernel
@@ -187,8 +176,6 @@ class ChebCB:
     """SquareCB on Chebyshev polynomials of a scalar context, for rewards in a known interval.
 
     Args:
-        problem: What the agent may know: the number of arms, the intervals of the context and of the rewards.
-        streams: Random streams of the batch.
         features: Number of polynomials m.
         least: "zero" takes 0 as the least cost, as the code does; "observed" takes the least cost so far.
         residual: "code" takes the residual of the last fit and compares predictions with uncentred costs, as the code
@@ -225,36 +212,21 @@ class ChebCB:
         self.sums, self.residual = np.zeros((n_arms, 2, size)), np.zeros((n_arms, size))
         self.state = np.zeros((7, size))
         self.state[1] = np.inf
-        self._draw_scratch = np.empty((2, size))
         self._action, self._best = np.empty(size, dtype=np.int64), np.empty(size, dtype=np.int64)
         self._reward, self._best_reward = np.empty((n_arms, size)), np.empty(size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         chebyshev(context[0], self._low, self._high, self._features)
-        predict(self.theta, self._features, self._prediction)
+        inner_products(self.theta.swapaxes(0, 1), self._features[:, None], self._prediction)
         np.negative(self._prediction, out=self._reward)
         argmax(self._reward, self._best, self._best_reward)
         inverse_gap_weights(self._reward, self.eta, self._best, self._best_reward, self.p)
-        draw(self.p, self._stream.uniform(t), self._draw_scratch, self._action)
+        draw(self.p, self._stream.uniform(t), self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         cost = 1.0 + self._top - feedback.reward
         absorb(action, cost, self._features, self.gram, self.moment, self.sums)
-        learn(
-            action,
-            cost,
-            self._high - self._low,
-            self._logs,
-            self._from_zero,
-            self._as_code,
-            self._prediction,
-            self.gram,
-            self.moment,
-            self.sums,
-            self.theta,
-            self.residual,
-            self.state,
-            self.eta,
-            t,
-        )
+        settings = self._high - self._low, self._logs, self._from_zero, self._as_code
+        fits = self.gram, self.moment, self.sums, self.theta, self.residual
+        learn(action, cost, *settings, self._prediction, *fits, self.state, self.eta, t)

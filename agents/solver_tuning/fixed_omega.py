@@ -24,8 +24,6 @@ class FixedOmega:
     """Plays the arm that stands for one value, round after round.
 
     Args:
-        problem: Must have ``arm_values``.
-        streams: Random streams of the batch; not used.
         omega: The value; one arm must stand for it.
     """
 

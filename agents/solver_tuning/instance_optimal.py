@@ -8,40 +8,23 @@ the same.
 
 from __future__ import annotations
 
-from typing import Any
+from dataclasses import replace
 
-from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import Problem
 from bandits.registry import register_agent
+
+from ..stochastic.oracle import Oracle
 
 __all__ = ["InstanceOptimal"]
 
 
 @register_agent("instance_optimal", source="Young (1954); Khodak, Chow, Balcan and Talwalkar (2024)")
-class InstanceOptimal:
-    """Plays what theory says is best for the round's context, without knowing the outcome.
+class InstanceOptimal(Oracle):
+    """Plays what theory says is best for the round's context, without knowing the outcome."""
 
-    Args:
-        problem: Must have ``informed_action`` or ``best_action``, which the engine gives to agents that declare
-            ``is_oracle``.
-        streams: Random streams of the batch; not used.
-    """
-
-    is_oracle = True
-    learns_from = ()
+    leaves_out_arms = False  # what the context tells is a single arm, which may be away
+    plays_lists = False
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        action = problem.informed_action or problem.best_action
-        if action is None:
-            raise UnsupportedProblem(
-                "needs an environment that knows its best action, got one without: give it a method best_action(t)"
-            )
-        self._action_of = action
-
-    def act(self, t: int, context: Any = None) -> IntArray:
-        """Best arm of round t by its context: int64, shape (B,)."""
-        return self._action_of(t)
-
-    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Nothing to learn."""
+        super().__init__(replace(problem, best_action=problem.informed_action or problem.best_action), streams)

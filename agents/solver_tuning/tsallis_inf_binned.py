@@ -59,10 +59,10 @@ def nearest(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
 
 
 @kernel
-def gather(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, place: IntArray, out: FloatArray) -> None:
+def gather(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, bin_of: IntArray, out: FloatArray) -> None:
     """``eta loss_sum / scale`` of each lane's learner: loss_sum (m, K, B), rounds and total (m, B), out (K, B)."""
-    for b in range(place.size):
-        i = place[b]
+    for b in range(bin_of.size):
+        i = bin_of[b]
         scale = total[i, b] / rounds[i, b] if total[i, b] > 0.0 else 1.0
         factor = 2.0 / np.sqrt(rounds[i, b] + 1.0) / scale
         for k in range(out.shape[0]):
@@ -70,10 +70,10 @@ def gather(loss_sum: FloatArray, rounds: FloatArray, total: FloatArray, place: I
 
 
 @kernel
-def newton_as_code(scaled: FloatArray, rounds: FloatArray, place: IntArray, x: FloatArray, p: FloatArray) -> None:
+def newton_as_code(scaled: FloatArray, rounds: FloatArray, bin_of: IntArray, x: FloatArray, p: FloatArray) -> None:
     """Twenty steps from the learner's last x (m, B), for scaled losses (K, B); where p is no distribution, so be it."""
-    for b in range(place.size):
-        i = place[b]
+    for b in range(bin_of.size):
+        i = bin_of[b]
         eta = 2.0 / np.sqrt(rounds[i, b] + 1.0)
         for _ in range(_CODE_STEPS):
             total, slope = 0.0, 0.0
@@ -102,14 +102,14 @@ def absorb(
     action: IntArray,
     loss: FloatArray,
     p: FloatArray,
-    place: IntArray,
+    bin_of: IntArray,
     loss_sum: FloatArray,
     rounds: FloatArray,
     total: FloatArray,
 ) -> None:
     """Add the round to each lane's learner; a weight that overflows counts as 1e300."""
     for b in range(action.size):
-        i, a = place[b], action[b]
+        i, a = bin_of[b], action[b]
         estimate = loss_sum[i, a, b] + (loss[b] / p[a, b] if loss[b] > 0.0 else 0.0)
         loss_sum[i, a, b] = estimate if estimate < 1e300 else 1e300
         rounds[i, b] += 1.0
@@ -121,14 +121,12 @@ class TsallisINFBinned:
     """Tsallis-INF with losses in units of their mean, one copy per bin of a scalar context.
 
     Args:
-        problem: What the agent may know: the number of arms, the intervals of the rewards and of the context.
-        streams: Random streams of the batch.
         bins: Number of learners m; 1 ignores the context.
         newton: "exact" solves for p to the last digits; "code" takes twenty Newton steps, as the authors' code does.
     """
 
     examples = ({"bins": 1}, {"bins": 5})
-    remembers = ("p", "_place")
+    remembers = ("p", "_bin")
     drawn_from = "_weights"
     learns_own_choices = True
 
@@ -148,23 +146,20 @@ class TsallisINFBinned:
         self.x = np.full((bins, size), -1.0)
         self.p = np.empty((n_arms, size))
         self._scaled, self._weights = np.empty((n_arms, size)), np.empty((n_arms, size))
-        self._solver_scratch, self._scratch = np.empty((4, size)), np.empty((2, size))
-        self._start = np.empty(size)
-        self._place, self._action = np.zeros(size, dtype=np.int64), np.empty(size, dtype=np.int64)
+        self._bin, self._action = np.zeros(size, dtype=np.int64), np.empty(size, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.centres.size > 1:
-            nearest(context[0], self.centres, self._place)
-        gather(self.loss_sum, self.rounds, self.total, self._place, self._scaled)
+            nearest(context[0], self.centres, self._bin)
+        gather(self.loss_sum, self.rounds, self.total, self._bin, self._scaled)
         if self.newton == "code":
-            newton_as_code(self._scaled, self.rounds, self._place, self.x, self.p)
+            newton_as_code(self._scaled, self.rounds, self._bin, self.x, self.p)
             uniform_where_broken(self.p, self._weights)
         else:
-            self._start[:] = 1.0
-            solve(self._scaled, 1.0, 50, self._start, self._solver_scratch, self.p)
+            solve(self._scaled, 1.0, np.ones(self._bin.size), self.p)
             self._weights[:] = self.p
-        draw(self._weights, self._stream.uniform(t), self._scratch, self._action)
+        draw(self._weights, self._stream.uniform(t), self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        absorb(action, self._top - feedback.reward, self.p, self._place, self.loss_sum, self.rounds, self.total)
+        absorb(action, self._top - feedback.reward, self.p, self._bin, self.loss_sum, self.rounds, self.total)

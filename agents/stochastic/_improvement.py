@@ -20,7 +20,6 @@ import numpy as np
 from bandits.numerics.kernels import HUGE, exp, inline
 from bandits.protocol import FloatArray, IntArray
 
-from ._index import play_largest
 from .gp_ucb import SmoothPolicy
 
 __all__ = ["ImprovingPolicy", "expected", "rise"]
@@ -81,9 +80,9 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
 
 
 class ImprovingPolicy(SmoothPolicy):
-    """Plays the arm whose reward helps most to choose one at the end. Arguments are those of `SmoothPolicy`."""
+    """Plays the arm whose reward helps most to choose one at the end."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
         np.divide(self.mean, 1.0 if self.noise is None else self.noise.level, out=self._scores)
         self.score(t, self._scores)
-        return play_largest(self._problem, self._tie, t, self._scores, self._action, self._best)
+        return self.largest(t, self._scores)

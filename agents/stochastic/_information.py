@@ -111,7 +111,7 @@ def weigh_best(
                 below[n, k] = min(max(away + 0.5, 1e-30), 1.0)
                 under[n, k] = mean[k]
 
-    regret, chance, given = np.zeros(n_arms), np.zeros(n_arms), np.zeros((n_arms, n_arms))
+    regret, chance, mean_if_best = np.zeros(n_arms), np.zeros(n_arms), np.zeros((n_arms, n_arms))
     best = np.empty(n_arms)  # probability that an arm is the best and has its mean in this cell
     for n in range(CELLS):
         x, product, anyone = low + (n + 0.5) * step, 1.0, 0.0
@@ -121,16 +121,16 @@ def weigh_best(
             best[a] = mass[n, a] / below[n, a] * product
             anyone += best[a]
             for k in range(n_arms):
-                given[a, k] += best[a] * under[n, k]
-            given[a, a] += best[a] * (x - under[n, a])
+                mean_if_best[a, k] += best[a] * under[n, k]
+            mean_if_best[a, a] += best[a] * (x - under[n, a])
         for k in range(n_arms):
             chance[k] += best[k]
             regret[k] += (anyone - best[k]) * (x - under[n, k])
     for a in range(n_arms):
         for k in range(n_arms):
-            given[a, k] = given[a, k] / chance[a] if chance[a] > 0.0 else mean[k]
+            mean_if_best[a, k] = mean_if_best[a, k] / chance[a] if chance[a] > 0.0 else mean[k]
     total = chance.sum()  # nearly 1; what is missing would count as a best arm of mean 0
-    return regret / total, chance / total, given
+    return regret / total, chance / total, mean_if_best
 
 
 @kernel
@@ -166,14 +166,14 @@ def directed(
     """
     gain = np.empty(means.shape[0])
     for b in range(action.size):
-        regret, chance, given = weigh_best(means, widths, shapes, b)
+        regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
         gain[:] = 0.0
         for k in range(gain.size):
             middle, spread = 0.0, 0.0
             for a in range(gain.size):
-                middle += chance[a] * given[a, k]
+                middle += chance[a] * mean_if_best[a, k]
             for a in range(gain.size):
-                spread += chance[a] * (given[a, k] - middle) ** 2
+                spread += chance[a] * (mean_if_best[a, k] - middle) ** 2
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
         action[b] = best_mixture(regret, gain, uniform[b])

@@ -104,20 +104,15 @@ _USUAL = (0.99, 2.0)  # widths for clicks, clicks less a cost, and rewards betwe
 class NoiseLevel:
     """Noise level of the rewards, for agents with a model of them.
 
-    It is as given, else the largest that is known, else half the width of the rewards' interval. One wider than 2 or
-    narrower than 1, as for sales, says little of the noise. There every replication learns its own from the rewards so
-    far:
+    It is ``scale``, else the largest that is known, else half the width of the rewards' interval. An interval wider
+    than 2 or narrower than 1, as for sales, says little of the noise. There every replication learns its own level from
+    the rewards so far:
 
         level^2 = min(variance + ridge mean^2, (width / 2)^2)
 
     The model's prior has the variance ``level^2 / ridge``. So the last term makes it as wide as rewards are large, and
     an agent tries arms of which it knows nothing. Until there is a reward other than 0, the level is half the width: no
     reward in the interval has a larger standard deviation.
-
-    Args:
-        problem: What the agent may know.
-        scale: The level, if it is given.
-        size: Number of replications B.
 
     Attributes:
         level: One number, or one for each replication, (B,), where it is learnt.

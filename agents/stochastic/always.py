@@ -19,8 +19,6 @@ class Always:
     """Plays one arm in every round.
 
     Args:
-        problem: The engine tells the best arm to agents that declare ``is_oracle``.
-        streams: Random streams of the batch; only their number is used.
         arm: Number of the arm, from 0. Default: the one that brings most if it is always played, as far as the
             environment knows; without contexts, the best arm of the first round.
     """

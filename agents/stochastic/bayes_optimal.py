@@ -60,10 +60,10 @@ def plan_back(a: float, b: float, start: IntArray, second: NDArray[np.int8]) -> 
             for s in range(i + 1):
                 for r in range(j + 1):
                     first, other = (a + s) / (a + b + i), (a + r) / (a + b + j)
-                    one = first * (1.0 + later[i + 1, s + 1, r]) + (1.0 - first) * later[i + 1, s, r]
-                    two = other * (1.0 + later[i, s, r + 1]) + (1.0 - other) * later[i, s, r]
-                    second[start[n, i] + s * (j + 1) + r] = two > one
-                    later[i, s, r] = two if two > one else one
+                    play_first = first * (1.0 + later[i + 1, s + 1, r]) + (1.0 - first) * later[i + 1, s, r]
+                    play_other = other * (1.0 + later[i, s, r + 1]) + (1.0 - other) * later[i, s, r]
+                    second[start[n, i] + s * (j + 1) + r] = play_other > play_first
+                    later[i, s, r] = play_other if play_other > play_first else play_first
     return float(later[0, 0, 0])
 
 
@@ -81,9 +81,9 @@ def plan(a: float, b: float, horizon: int) -> Plan:
 class BayesOptimal(CountingPolicy):
     """The best possible play of two arms over a short horizon, for rewards of 0 and 1.
 
+    The horizon is at most 200.
+
     Args:
-        problem: What the agent may know: two arms, rewards in [0, 1], and the horizon, at most 200.
-        streams: Random streams of the batch.
         a: First parameter of the Beta prior of both arms; a = b = 1 is uniform.
         b: Second parameter of the prior.
     """

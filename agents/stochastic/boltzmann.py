@@ -44,8 +44,6 @@ class Softmax(IndexPolicy):
     """Plays better arms more often: in proportion to ``exp(mean / temperature)``.
 
     Args:
-        problem: What the agent may know; here only the number of arms.
-        streams: Random streams of the batch.
         temperature: Near 0 the agent plays the best arm so far. Larger values explore more. It counts in units of the
             reward: the default suits means between 0 and 1.
     """
@@ -65,8 +63,6 @@ class BoltzmannGumbel(IndexPolicy):
     """Softmax that explores often-played arms less.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         scale: C of [1]. Default: the known noise level of each arm, or else half the width of the rewards' interval.
     """
 

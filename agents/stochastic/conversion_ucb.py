@@ -26,12 +26,13 @@ import numpy as np
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, argmax, kernel, log
+from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
+from .._policy import ScorePolicy
 from ._rewards import reward_interval
 
 __all__ = ["ConversionUCB"]
@@ -77,12 +78,10 @@ def write_index(
 
 
 @register_agent("conversion_ucb", source="Vernade, Cappe and Perchet (2017), Sect. 5")
-class ConversionUCB:
+class ConversionUCB(ScorePolicy):
     """UCB that uses the probability that a conversion has arrived by now, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, and that rewards lie in [0, 1].
-        streams: Random streams of the batch; no randomness is used.
         mean_delay: Mean delay of a conversion in rounds, at least 0.
         window: Rounds after which a conversion is lost; None for never.
     """
@@ -97,19 +96,18 @@ class ConversionUCB:
         check_at_least("window", window, 0, "it counts rounds")
         if reward_interval(problem) != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1]: a conversion is a reward of 1")
+        super().__init__(problem, streams)
         shape = (problem.n_arms, streams.size)
         self._decay = math.exp(-1.0 / mean_delay) if mean_delay > 0 else 0.0
         self._rest = 0.0 if window is None else self._decay ** (window + 1)
         self.plays, self.hidden, self.closed, self.won = zeros(shape), zeros(shape), zeros(shape), zeros(shape)
         self.last = np.full((1 if window is None else window + 1, streams.size), -1)
         self._none = np.full(streams.size, -1) if window is None else None
-        self._index, self._best = empty(shape), empty(streams.size)
-        self._action = empty(streams.size, np.int64)
+        self._index = empty(shape)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         write_index(self.plays, self.hidden, self.closed, self.won, log(t), self._index)
-        argmax(self._index, self._action, self._best)
-        return self._action
+        return self.largest(t, self._index)
 
     def played(self, t: int, action: IntArray) -> None:
         """Count the plays, and close the window of those that are old enough."""

@@ -47,15 +47,10 @@ __all__ = ["DUCB"]
 
 @kernel
 def indices(
-    total: FloatArray,
-    weight: FloatArray,
-    rounds: FloatArray,
-    scale: FloatArray,
-    xi: float,
-    root: FloatArray,
-    out: FloatArray,
+    total: FloatArray, weight: FloatArray, rounds: FloatArray, scale: FloatArray, xi: float, out: FloatArray
 ) -> None:
-    """The index above, and HUGE for an arm that was never played: rounds is n, root scratch, both (B,)."""
+    """The index above, and HUGE for an arm that was never played: rounds (B,) is n."""
+    root = np.empty(rounds.size)
     for b in range(rounds.size):
         root[b] = np.sqrt(xi * log(rounds[b] if rounds[b] > 1.0 else 1.0))
     for k in range(total.shape[0]):
@@ -67,14 +62,11 @@ def indices(
 
 @kernel
 def learn(
-    total: FloatArray, weight: FloatArray, rounds: FloatArray, latest: IntArray, factor: FloatArray,
+    total: FloatArray, weight: FloatArray, rounds: FloatArray, latest: IntArray,
     gamma: float, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Multiply all sums by gamma for each round since the ``latest`` reward, then count those of round t.
-
-    latest, and factor, which is scratch: (B,).
-    """
-    factor.fill(1.0)
+    """Multiply all sums by gamma for each round since the ``latest`` reward (B,), then count those of round t."""
+    factor = np.ones(rounds.size)
     for i in range(action.size):
         b, since = lane_of(i, lanes), 1.0
         for _ in range(latest[b], t):
@@ -97,8 +89,6 @@ class DUCB(IndexPolicy):
     """UCB that discounts the past.
 
     Args:
-        problem: What the agent may know: the number of arms, the scale of the rewards, and the horizon.
-        streams: Random streams of the batch.
         gamma: Discount per round, in (0, 1]. Default: the formula above.
         changes: How often the means change up to the horizon, at least 1. Only used in that formula.
         xi: Exploration constant; [1] uses 0.6 in its experiments, and more than 1/2 in its bound.
@@ -131,17 +121,13 @@ class DUCB(IndexPolicy):
         self.total = np.zeros_like(self.mean)
         self.rounds = np.zeros(streams.size)  # discounted number of rounds, the n above
         self.latest = np.zeros(streams.size, dtype=np.int64)  # round of the latest reward
-        self._factor = np.ones(streams.size)
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
-        indices(self.total, self.pulls, self.rounds, self.scale, self.xi, self._best, out)
+        indices(self.total, self.pulls, self.rounds, self.scale, self.xi, out)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        learn(
-            self.total, self.pulls, self.rounds, self.latest, self._factor,
-            self.gamma, t, action, reward, lanes,
-        )  # fmt: skip
+        learn(self.total, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
 
 
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:

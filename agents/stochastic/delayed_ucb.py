@@ -26,7 +26,7 @@ import math
 import numpy as np
 
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import HUGE, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, place
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -36,13 +36,6 @@ from ._index import IndexPolicy, Tie
 from ._rewards import reward_scale
 
 __all__ = ["DelayedUCB", "Outstanding"]
-
-
-@kernel
-def add_plays(plays: FloatArray, action: IntArray) -> None:
-    """Count plays that wait for their reward: plays is (K, B)."""
-    for b in range(action.size):
-        plays[action[b], b] += 1.0
 
 
 @kernel
@@ -61,11 +54,11 @@ class Outstanding:
     ``2 longest_delay`` rounds are counted, and all among them whose reward is still on its way.
 
     Args:
-        shape: (K, B).
+        shape: Numbers of arms and of replications, (K, B).
         longest_delay: Rounds within which rewards arrive, if they do; None if none is ever lost.
 
     Attributes:
-        plays: Of each arm, (K, B).
+        plays: Outstanding plays of each arm, (K, B).
     """
 
     def __init__(self, shape: tuple[int, ...], longest_delay: int | None) -> None:
@@ -77,7 +70,7 @@ class Outstanding:
         if self._longest is not None and t % self._longest == 0:
             self.plays -= self.older
             self.older[...] = self.plays
-        add_plays(self.plays, action)
+        count_pulls(action, self.plays)
 
     def arrived(self, action: IntArray, lanes: IntArray | None) -> None:
         """Take out plays whose reward has arrived: see `IndexPolicy.learn_each`."""
@@ -101,8 +94,6 @@ class DelayedUCB(IndexPolicy):
     """UCB1 that counts outstanding plays, so that it does not play one arm for a whole batch.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         c: Exploration constant of UCB1.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
         tie: Among equal indices play the "first" arm, or a "random" one.

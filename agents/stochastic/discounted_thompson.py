@@ -20,12 +20,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import argmax
+from bandits.numerics.arrays import zeros
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._policy import ScorePolicy
 from ._index import check_prior
 from ._rewards import need_unit_interval
 from .d_ucb import discount_factor, learn
@@ -34,12 +34,10 @@ __all__ = ["DiscountedThompson"]
 
 
 @register_agent("discounted_thompson", source="Raj and Kalyani (2017), Alg. 1")
-class DiscountedThompson:
+class DiscountedThompson(ScorePolicy):
     """Thompson sampling that discounts the past, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, that rewards lie in [0, 1], and the horizon.
-        streams: Random streams of the batch.
         gamma: Discount per round, in (0, 1]. Default: ``1 - sqrt(changes / T) / 4``.
         changes: How often the means change up to the horizon, at least 1. Only used in that formula.
         a: First parameter of the Beta prior of every arm, at least 0.01.
@@ -67,22 +65,18 @@ class DiscountedThompson:
         check_prior(a, b, least=0.01)
         need_unit_interval(problem)
         self.gamma = discount_factor(problem, changes, gamma)
-        self.a, self.b, self._stream = a, b, streams.agent
+        super().__init__(problem, streams)
+        self.a, self.b = a, b
         self.reward_sum, self.pulls = zeros((problem.n_arms, streams.size)), zeros((problem.n_arms, streams.size))
-        self.rounds, self._factor, self._best = zeros(streams.size), empty(streams.size), empty(streams.size)
-        self.latest, self._action = zeros(streams.size, np.int64), zeros(streams.size, np.int64)
+        self.rounds, self.latest = zeros(streams.size), zeros(streams.size, np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         sample = self._stream.betas(t, self.a + self.reward_sum, self.b + self.pulls - self.reward_sum)
-        argmax(sample, self._action, self._best)
-        return self._action
+        return self.largest(t, sample)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         """Learn from rewards one after the other: see `IndexPolicy`."""
-        learn(
-            self.reward_sum, self.pulls, self.rounds, self.latest, self._factor,
-            self.gamma, t, action, reward, lanes,
-        )  # fmt: skip
+        learn(self.reward_sum, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)

@@ -55,16 +55,10 @@ def strike(waiting: FloatArray, log_pulls: FloatArray, pulls: FloatArray, plus: 
 
 @kernel
 def extend(
-    waiting: FloatArray,
-    following: FloatArray,
-    evidence: FloatArray,
-    log_pulls: FloatArray,
-    log_t: float,
-    left: FloatArray,
+    waiting: FloatArray, following: FloatArray, evidence: FloatArray, log_pulls: FloatArray, log_t: float
 ) -> None:
-    """Let arms join the next list; where the list is used up, start the next one. ``left`` is scratch (B,)."""
-    for b in range(left.size):
-        left[b] = 0.0
+    """Let arms join the next list; where the list is used up, start the next one."""
+    left = np.zeros(waiting.shape[1])
     for k in range(waiting.shape[0]):
         for b in range(left.size):
             joins = (waiting[k, b] == 0.0) & (evidence[k, b] + log_pulls[k, b] <= log_t)
@@ -82,8 +76,6 @@ class DMED:
     """Plays every arm with little evidence so far that it is suboptimal.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch; no randomness is used.
         plus: Compare with ``log(t / pulls)`` in place of ``log(t)``.
 
     Attributes:
@@ -100,7 +92,7 @@ class DMED:
         self._plus = 1.0 if plus else 0.0
         self.evidence = Evidence(problem, streams.size)
         self._against, self.log_pulls = np.empty(shape), np.zeros(shape)
-        self._left, self._action = np.empty(streams.size), np.zeros(streams.size, dtype=np.int64)
+        self._action = np.zeros(streams.size, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         first_waiting(self.waiting, self._action)
@@ -111,4 +103,4 @@ class DMED:
         self.evidence.refresh(self.mean, action)
         strike(self.waiting, self.log_pulls, self.pulls, self._plus, action)
         self.evidence.against(self.mean, self.pulls, self._against)
-        extend(self.waiting, self.following, self._against, self.log_pulls, log(t), self._left)
+        extend(self.waiting, self.following, self._against, self.log_pulls, log(t))

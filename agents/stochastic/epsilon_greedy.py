@@ -41,8 +41,6 @@ class EpsilonGreedy(IndexPolicy):
     """Greedy play with uniform exploration.
 
     Args:
-        problem: What the agent may know; here only the number of arms.
-        streams: Random streams of the batch; exploration draws from ``agent``.
         epsilon: Probability of exploring. Ignored with ``decay``.
         decay: Explore with probability ``min(1, c K / (d^2 t))``.
         c: Constant of the decay; [1] asks for more than 5.

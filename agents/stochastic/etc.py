@@ -46,8 +46,6 @@ class ETC(IndexPolicy):
     """Explore then commit.
 
     Args:
-        problem: What the agent may know: the number of arms, the scale of the rewards, and the horizon.
-        streams: Random streams of the batch.
         m: Rounds of exploration per arm. Default: derived from gap and horizon.
         gap: Known gap between the best arm and the next; None if unknown.
         tie: Among equal means commit to the "first" arm, or a "random" one.
@@ -93,8 +91,8 @@ class ETC(IndexPolicy):
         explores = self.committed < 0
         if not explores.all():
             lanes = np.arange(action.size) if lanes is None else lanes
-            kept = explores[lanes]
-            action, reward, lanes = action[kept], reward[kept], lanes[kept]
+            wanted = explores[lanes]
+            action, reward, lanes = action[wanted], reward[wanted], lanes[wanted]
         super().learn_each(t, action, reward, lanes)
 
 

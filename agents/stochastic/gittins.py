@@ -88,8 +88,6 @@ class Gittins(CountingPolicy):
     """The best play if later rewards count less, for rewards of 0 and 1.
 
     Args:
-        problem: What the agent may know: the number of arms, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         discount: What a reward in the next round is worth now, from 0.5 to 0.999. 0.99 looks about 100 rounds ahead.
         a: First parameter of the Beta prior of every arm; a = b = 1 is uniform.
         b: Second parameter of the prior.

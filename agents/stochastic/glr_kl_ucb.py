@@ -145,7 +145,7 @@ def learn(
     lanes: IntArray | None,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
-    known, n_splits, found = Known(*known), sums.shape[1], 0
+    known, n_splits, restarts = Known(*known), sums.shape[1], 0
     for i in range(action.size):
         a, b = place(action[i]), lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
@@ -155,7 +155,7 @@ def learn(
             continue
         threshold = log(3.0 * n * np.sqrt(n)) - log_delta
         if has_changed(sums, step[a, b], a, b, reward_sum[a, b], pulls[a, b], threshold):
-            found += 1
+            restarts += 1
             for k in range(mean.shape[0]):
                 if everywhere or place(k) == a:
                     mean[k, b], pulls[k, b], reward_sum[k, b] = 0.0, 0.0, 0.0
@@ -167,7 +167,7 @@ def learn(
                 for j in range(n_splits // 2):
                     sums[a, place(j), b] = sums[a, place(2 * j + 1), b]
                 step[a, b] *= 2
-    return found
+    return restarts
 
 
 @register_agent("glr_kl_ucb", source="Besson et al. (2022), Alg. 1", version=2)
@@ -175,8 +175,6 @@ class GLRKLUCB(IndexPolicy):
     """KL-UCB that forgets an arm when a test says that its mean has changed, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, that rewards lie in [0, 1], and the horizon.
-        streams: Random streams of the batch.
         changes: How often the means change up to the horizon, at least 1. Only used in the two formulas below.
         delta: Probability that the test gives a false alarm. Default: ``1 / sqrt(K changes T)``.
         exploration: Share of the rounds in which all arms are played in turn. Default:
@@ -215,9 +213,9 @@ class GLRKLUCB(IndexPolicy):
         check_at_least("every", every, 1, "it counts rewards")
         super().__init__(problem, streams, tie)
         n, horizon = problem.n_arms, problem.horizon or 1
-        found = changes if restart == "all" else n * changes
-        delta = 1.0 / math.sqrt(found * horizon) if delta is None else delta
-        usual = min(1.0, math.sqrt(found * log(horizon) / horizon) / 20.0)
+        alarms = changes if restart == "all" else n * changes
+        delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
+        usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
         share = usual if exploration is None else exploration
         check_within("delta", delta, "(0, 1]", "it is the chance of a false alarm")
         check_within("exploration", share, "[0, 1]", "it is a share of the rounds")

@@ -35,12 +35,9 @@ __all__ = ["GPEI"]
 
 @kernel
 def write_improvements(root: FloatArray, tried: FloatArray, out: FloatArray) -> None:
-    """Replace means (K, B) by the expected improvement.
+    """Replace the means in ``out`` (K, B) by the expected improvement.
 
-    Args:
-        root: Square root of the covariance, (K, K, B).
-        tried: 1 for arms with a reward, else 0, (K, B).
-        out: Means, and what they are replaced by.
+    ``root`` (K, K, B) is a square root of the covariance, and ``tried`` (K, B) is 1 for arms with a reward, else 0.
     """
     for b in range(out.shape[1]):
         best, any_best = -HUGE, -HUGE
@@ -59,19 +56,7 @@ def write_improvements(root: FloatArray, tried: FloatArray, out: FloatArray) -> 
 
 @register_agent("gp_ei", source="Jones, Schonlau and Welch (1998)")
 class GPEI(ImprovingPolicy):
-    """Expected improvement on the best arm so far, where similar arms have similar means.
-
-    Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
-        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
-        length: Distance over which means are similar, as a share of the range of the positions.
-        center: Mean of the prior. Default: the middle of the rewards' interval.
-        spread: Standard deviation of the prior. Default: half the width of the interval.
-        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
-        tie: Among equal scores play the "first" arm, or a "random" one.
-    """
+    """Expected improvement on the best arm so far, where similar arms have similar means."""
 
     def __init__(
         self,

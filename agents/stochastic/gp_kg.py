@@ -15,40 +15,26 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import numpy as np
 
-from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel
-from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray
 from bandits.registry import register_agent
 
 from ._improvement import ImprovingPolicy, rise
-from ._index import Tie
 
 __all__ = ["GPKG"]
 
 
 @kernel
-def write_rises(
-    root: FloatArray, noise: FloatArray, out: FloatArray,
-    means: FloatArray, height: FloatArray, slope: FloatArray, start: FloatArray, keep: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Replace means (K, B) by the knowledge gradient.
+def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
+    """Replace the means in ``out`` (K, B) by the knowledge gradient.
 
-    Args:
-        root: Square root of the covariance, (K, K, B).
-        noise: Standard deviation of one reward of each arm, (K,).
-        out: Means, and what they are replaced by.
-        means: Scratch, as all that follow, (K,).
-        height: Of the lines.
-        slope: Of the lines.
-        start: For `rise`.
-        keep: For `rise`.
+    ``root`` (K, K, B) is a square root of the covariance, and ``noise`` (K,) the standard deviation of a reward.
     """
     n_arms = out.shape[0]
+    means, height, slope = np.empty(n_arms), np.empty(n_arms), np.empty(n_arms)
+    keep, start = np.empty(n_arms, np.int64), np.empty(n_arms)
     for b in range(out.shape[1]):
         for k in range(n_arms):
             means[k] = out[k, b]
@@ -66,38 +52,8 @@ def write_rises(
 
 @register_agent("gp_kg", source="Frazier, Powell and Dayanik (2009)")
 class GPKG(ImprovingPolicy):
-    """The knowledge gradient: what a reward is worth for the final choice, where similar arms have similar means.
-
-    Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
-        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
-        length: Distance over which means are similar, as a share of the range of the positions.
-        center: Mean of the prior. Default: the middle of the rewards' interval.
-        spread: Standard deviation of the prior. Default: half the width of the interval.
-        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
-        tie: Among equal scores play the "first" arm, or a "random" one.
-    """
-
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        positions: Sequence[float] | Sequence[Sequence[float]] | None = None,
-        length: float = 0.2,
-        center: float | None = None,
-        spread: float | None = None,
-        scale: float | None = None,
-        tie: Tie = "first",
-    ) -> None:
-        super().__init__(
-            problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale, tie=tie
-        )
-        self._lines = [empty(problem.n_arms) for _ in range(4)], empty(problem.n_arms, np.int64)
+    """The knowledge gradient: what a reward is worth for the final choice, where similar arms have similar means."""
 
     def score(self, t: int, out: FloatArray) -> None:
         """Replace the means."""
-        (means, height, slope, start), keep = self._lines
-        write_rises(self.root, self._noise, out, means, height, slope, start, keep)
+        write_rises(self.root, self._noise, out)

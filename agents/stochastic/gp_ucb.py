@@ -44,7 +44,8 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
-from ._index import Tie, play_largest
+from .._policy import ScorePolicy
+from ._index import Tie
 from ._rewards import NoiseLevel, noise_scale
 
 __all__ = ["GPUCB", "GPThompson"]
@@ -52,24 +53,14 @@ __all__ = ["GPUCB", "GPThompson"]
 
 @kernel
 def absorb(
-    root: FloatArray, mean: FloatArray, noise: FloatArray,
-    action: IntArray, reward: FloatArray, seen: NDArray[np.bool_],
-    phi: FloatArray, gain: FloatArray, total: FloatArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Potter's update where ``seen`` is true.
+    root: FloatArray, mean: FloatArray, noise: FloatArray, action: IntArray, reward: FloatArray, seen: NDArray[np.bool_]
+) -> None:
+    """Potter's update of root (K, K, B) and mean (K, B), where ``seen`` (B,) is true.
 
-    Args:
-        root: S, (K, K, B).
-        mean: Of the posterior, (K, B).
-        noise: Standard deviation of one reward of each arm, (K,).
-        action: Arms that were played, (B,).
-        reward: Their rewards, (B,).
-        seen: Where to learn, (B,).
-        phi: Scratch (K, B).
-        gain: Scratch (K, B).
-        total: Scratch (B,).
+    ``noise`` (K,) is the standard deviation of one reward of each arm.
     """
     n_arms = mean.shape[0]
+    phi, gain, total = np.empty(mean.shape), np.zeros(mean.shape), np.empty(action.size)
     for b in range(action.size):
         a = place(action[b])
         total[b] = noise[a] * noise[a]
@@ -77,8 +68,6 @@ def absorb(
             phi[j, b] = root[a, j, b]
             total[b] += phi[j, b] * phi[j, b]
     for k in range(n_arms):
-        for b in range(action.size):
-            gain[k, b] = 0.0
         for j in range(n_arms):
             for b in range(action.size):
                 gain[k, b] += root[k, j, b] * phi[j, b]
@@ -96,8 +85,9 @@ def absorb(
 
 
 @kernel
-def add_widths(root: FloatArray, factor: float, out: FloatArray, square: FloatArray) -> None:
-    """Add ``factor`` times the standard deviation of every arm to out (K, B); square is scratch (B,)."""
+def add_widths(root: FloatArray, factor: float, out: FloatArray) -> None:
+    """Add ``factor`` times the standard deviation of every arm to out (K, B)."""
+    square = np.empty(out.shape[1])
     for k in range(out.shape[0]):
         for b in range(square.size):
             square[b] = 0.0
@@ -117,21 +107,19 @@ def add_draw(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
                 out[k, b] += root[k, j, b] * normals[j, b]
 
 
-class SmoothPolicy:
-    """What both agents know of the arms.
-
-    Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
-        positions: Of the arms; None takes the numbers that they stand for, or a row.
-        length: Distance over which means are similar, as a share of that from the lowest position to the highest.
-        center: Mean of the prior; None takes the middle of the rewards' interval.
-        spread: Its standard deviation; None takes half the width of the interval.
-        scale: Standard deviation of one reward; None takes the noise level, or half the width of the interval.
-        tie: Among equal scores play the "first" arm, or a "random" one.
+class SmoothPolicy(ScorePolicy):
+    """The posterior of a Gaussian process over the arms.
 
     Where the noise level is learnt, it is the spread of the prior too, whose center is the first reward. The posterior
     is then that of the differences from this reward, and its covariance counts in units of the squared level.
+
+    Args:
+        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
+        length: Distance over which means are similar, as a share of the range of the positions.
+        center: Mean of the prior. Default: the middle of the rewards' interval.
+        spread: Standard deviation of the prior. Default: half the width of the interval.
+        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
+            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
 
     Attributes:
         mean: Of the posterior, shape (K, B).
@@ -150,13 +138,14 @@ class SmoothPolicy:
         problem: Problem,
         streams: Streams,
         *,
-        positions: Sequence[float] | Sequence[Sequence[float]] | None,
-        length: float,
-        center: float | None,
-        spread: float | None,
-        scale: float | None,
+        positions: Sequence[float] | Sequence[Sequence[float]] | None = None,
+        length: float = 0.2,
+        center: float | None = None,
+        spread: float | None = None,
+        scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
+        super().__init__(problem, streams, tie)
         n_arms, size = problem.n_arms, streams.size
         if (center is None or spread is None) and problem.reward_range is None:
             raise UnsupportedProblem(
@@ -175,9 +164,7 @@ class SmoothPolicy:
         root = spread * root_of_correlations(positions_of(positions, problem), length)
         self.root = empty((n_arms, n_arms, size))
         self.root[:] = root[..., None]
-        self._problem, self._tie = problem, streams.ties if tie == "random" else None
-        self._scores, self._action, self._best = empty((n_arms, size)), empty(size, np.int64), empty(size)
-        self._scratch = empty((n_arms, size)), empty((n_arms, size)), empty(size)
+        self._scores = empty((n_arms, size))
 
     @staticmethod
     def state_size(problem: Problem) -> int:
@@ -194,7 +181,7 @@ class SmoothPolicy:
         if self.noise is not None:
             self._scores *= self.noise.level
             self._scores += self.mean
-        return play_largest(self._problem, self._tie, t, self._scores, self._action, self._best)
+        return self.largest(t, self._scores)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
@@ -205,7 +192,7 @@ class SmoothPolicy:
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)
             self.noise.see(reward, seen)
-        absorb(self.root, self.mean, self._noise, action, reward, seen, *self._scratch)
+        absorb(self.root, self.mean, self._noise, action, reward, seen)
 
     def leading(self) -> IntArray:
         """The arm that looks best so far, int64 (B,)."""
@@ -218,15 +205,15 @@ def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, 
     if positions is None and problem.arm_values is None:
         return positions_in_a_row(problem.n_arms)
     try:
-        given = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
+        numbers = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
     except ValueError:
-        given = np.empty(0)
-    if len(given) != problem.n_arms or not given.size or not (np.abs(given) < 1e100).all():
+        numbers = np.empty(0)
+    if len(numbers) != problem.n_arms or not numbers.size or not (np.abs(numbers) < 1e100).all():
         raise ValueError(
             f"positions must have a number for each of the {problem.n_arms} arms, or equally many for each, "
             f"got {positions}"
         )
-    rows = given.reshape(len(given), -1) - given.min(axis=0)
+    rows = numbers.reshape(len(numbers), -1) - numbers.min(axis=0)
     widths = rows.max(axis=0)
     shares: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)
     return shares
@@ -237,17 +224,8 @@ class GPUCB(SmoothPolicy):
     """Optimism where similar arms have similar means.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         c: Factor on the width: 1 in the proof of [1], 0.45 in its experiments.
         delta: Probability that the bound of [1] fails.
-        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
-        length: Distance over which means are similar, as a share of the range of the positions.
-        center: Mean of the prior. Default: the middle of the rewards' interval.
-        spread: Standard deviation of the prior. Default: half the width of the interval.
-        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
-        tie: Among equal scores play the "first" arm, or a "random" one.
     """
 
     def __init__(
@@ -274,7 +252,7 @@ class GPUCB(SmoothPolicy):
     def score(self, t: int, out: FloatArray) -> None:
         """Add the widths."""
         beta = 2.0 * log(self._problem.n_arms * t * t * math.pi**2 / (6.0 * self.delta))
-        add_widths(self.root, self.c * math.sqrt(beta), out, self._best)
+        add_widths(self.root, self.c * math.sqrt(beta), out)
 
 
 @register_agent("gp_thompson", source="Russo and Van Roy (2014)")
@@ -282,16 +260,6 @@ class GPThompson(SmoothPolicy):
     """Thompson sampling where similar arms have similar means.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
-
-    Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch; samples are drawn from ``agent``.
-        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
-        length: Distance over which means are similar, as a share of the range of the positions.
-        center: Mean of the prior. Default: the middle of the rewards' interval.
-        spread: Standard deviation of the prior. Default: half the width of the interval.
-        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
     """
 
     def __init__(
@@ -308,8 +276,7 @@ class GPThompson(SmoothPolicy):
         super().__init__(
             problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale
         )
-        self._stream = streams.agent
 
     def score(self, t: int, out: FloatArray) -> None:
-        """Replace the means by a draw."""
+        """Add a draw of the posterior's deviation from its mean."""
         add_draw(self.root, self._stream.normals(t, len(out)), out)

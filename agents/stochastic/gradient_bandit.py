@@ -14,8 +14,6 @@ References:
 
 from __future__ import annotations
 
-from typing import Any
-
 import numpy as np
 
 from bandits.numerics.kernels import kernel
@@ -24,7 +22,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
-from ..adversarial._adversarial import draw, exponential_weights
+from ..adversarial._adversarial import DrawnArm, exponential_weights
 
 __all__ = ["GradientBandit"]
 
@@ -45,34 +43,25 @@ def climb(
 
 
 @register_agent("gradient_bandit", source="Sutton and Barto (2018), Sect. 2.8")
-class GradientBandit:
+class GradientBandit(DrawnArm):
     """Softmax on preferences that follow the gradient of the reward.
 
     Args:
-        problem: What the agent may know; here only the number of arms.
-        streams: Random streams of the batch.
         rate: Step size per unit of reward: if all rewards are ten times as large, take a tenth.
-
-    Attributes:
-        p: Probability of each arm in the current round, shape (K, B).
     """
 
-    ignores_context = True
-    remembers = ("p",)
-    drawn_from = "p"
+    learns_own_choices = False
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1) -> None:
         check_positive("rate", rate)
-        self.rate, self._stream = rate, streams.agent
+        super().__init__(problem, streams)
+        self.rate = rate
         self.cost = np.zeros((problem.n_arms, streams.size))  # minus the preferences
-        self.p = np.full_like(self.cost, 1.0 / problem.n_arms)
         self.baseline, self.count = np.zeros(streams.size), np.zeros(streams.size)
-        self._scratch, self._action = np.empty((2, streams.size)), np.empty(streams.size, dtype=np.int64)
 
-    def act(self, t: int, context: Any = None) -> IntArray:
-        exponential_weights(self.cost, 1.0, 0.0, self._scratch, self.p)
-        draw(self.p, self._stream.uniform(t), self._scratch, self._action)
-        return self._action
+    def distribution(self, t: int) -> None:
+        """Write the probabilities of round t into ``p``."""
+        exponential_weights(self.cost, 1.0, 0.0, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         climb(self.cost, self.p, self.rate, self.baseline, self.count, action, feedback.reward)

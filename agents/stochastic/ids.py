@@ -32,8 +32,6 @@ class IDS(CountingPolicy):
     """Weighs the regret of a play against what it tells about the best arm, for rewards in [0, 1].
 
     Args:
-        problem: What the agent may know: the number of arms, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         a: First parameter of the Beta prior of every arm; a = b = 1 is uniform.
         b: Second parameter of the prior.
     """

@@ -52,8 +52,6 @@ class IMED(IndexPolicy):
     """Smallest sum of empirical divergence and logarithm of the pulls.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 

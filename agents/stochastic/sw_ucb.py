@@ -97,8 +97,6 @@ class SWUCB(IndexPolicy):
     """UCB on the last ``window`` rounds.
 
     Args:
-        problem: What the agent may know: the number of arms, the scale of the rewards, and the horizon.
-        streams: Random streams of the batch.
         window: Number of rounds that count, at least 2. Default: the formula above.
         changes: How often the means change up to the horizon, at least 1. Only used in that formula.
         xi: Exploration constant; [1] uses 0.6 in its experiments, and more than 1/2 in its bound.

@@ -21,12 +21,12 @@ def test_a_plan_is_the_best_policy():
     """Without a bonus, in processes drawn at random."""
     rng = np.random.default_rng(1)
     transitions, rewards = rng.dirichlet(np.ones(4), size=(20, 4, 3)), rng.random((20, 4, 3))
-    policy, scratch = np.empty((5, 4, 20), dtype=np.int64), np.empty((2, 4, 20))
+    policy = np.empty((5, 4, 20), dtype=np.int64)
     moves, means = (
         np.ascontiguousarray(np.moveaxis(transitions, 0, -1)),
         np.ascontiguousarray(np.moveaxis(rewards, 0, -1)),
     )
-    plan_ahead(means, moves, np.zeros_like(means), policy, scratch)
+    plan_ahead(means, moves, np.zeros_like(means), policy)
     for b in range(20):
         np.testing.assert_array_equal(policy[..., b], best_values(transitions[b], rewards[b], 5).argmax(axis=2))
 

@@ -3,23 +3,18 @@
 from __future__ import annotations
 
 import re
-import sys
 from dataclasses import replace
 
 import numpy as np
 import pytest
 from scipy.optimize import minimize
 
-from bandits import Feedback, Streams, agent, environment, register_environment, registry, simulate
+from bandits import Feedback, Streams, agent, environment, register_environment, simulate
+from bandits.agents import inverse_gap_weights
+from bandits.agents.contextual import bootstrapped_linear, logistic_thompson
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.numerics.kernels import HUGE
 from bandits.simulation import job as jobs
-
-agent("squarecb").parameters  # noqa: B018 - loads the agents
-_squarecb, _logistic, _bootstrap = (
-    sys.modules[f"bandits.agents.contextual.{name}"]
-    for name in ("squarecb", "logistic_thompson", "bootstrapped_linear")
-)
 
 FRESH = environment("linear", n_arms=20, n_features=2, sd=0.1)
 SHARED = environment("linear", n_arms=4, n_features=3, shared=True)
@@ -85,15 +80,15 @@ def test_lin_ts_stays_below_its_bayesian_bound():
     regrets = {}
     for name in ("lin_ts", "uniform"):
         env = spec.build(Streams(5, size))
-        env.theta[:] = Streams(5, size).network.normals(0, d).reshape(d, 1, size)  # the prior of the theorem
-        env._set_means()
+        theta = Streams(5, size).network.normals(0, d)  # the prior of the theorem
+        means, noise = np.einsum("ikb,ib->kb", env.observe(1), theta), Streams(5, size).reward
         player = agent(name).build(env.problem, Streams(5, size))
         total = np.zeros(size)
         for t in range(1, horizon + 1):
             action = player.act(t, env.observe(t))
-            feedback = env.step(t, action)
-            total += feedback.regret
-            player.update(t, action, feedback)
+            mean = means[action, np.arange(size)]
+            total += means.max(axis=0) - mean
+            player.update(t, action, Feedback(mean + noise.normal(t), np.zeros(size)))
         regrets[name] = total
     assert bound < 0.5 * regrets["uniform"].mean(), "vacuous: uniform play would pass"
     assert regrets["lin_ts"].mean() + 4 * regrets["lin_ts"].std() / np.sqrt(size) < bound
@@ -147,7 +142,7 @@ def test_squarecb_weighs_inverse_gaps():
     """Predicted losses (.2, .5, .3) and gamma = 10: (1 - 1/6 - 1/4, 1 / (3 + 3), 1 / (3 + 1)); uniform if it is 0."""
     prediction = -np.repeat(np.array([[0.2], [0.5], [0.3]]), 2, axis=1)
     out, gamma, best = np.empty((3, 2)), np.array([10.0, 0.0]), np.zeros(2, dtype=np.int64)
-    _squarecb.inverse_gap_weights(prediction, gamma, best, prediction[0].copy(), out)
+    inverse_gap_weights(prediction, gamma, best, prediction[0].copy(), out)
     assert out[:, 0] == pytest.approx([0.58333333, 0.16666667, 0.25], abs=5e-9)
     assert out[:, 1] == pytest.approx([1 / 3] * 3, abs=1e-15)
 
@@ -157,7 +152,7 @@ def test_squarecb_gives_the_best_arm_at_least_its_share_and_sums_to_1(gamma):
     prediction = np.random.default_rng(0).normal(size=(7, 50))
     best = prediction.argmax(axis=0)
     out = np.empty_like(prediction)
-    _squarecb.inverse_gap_weights(prediction, np.full(50, gamma), best, prediction.max(axis=0), out)
+    inverse_gap_weights(prediction, np.full(50, gamma), best, prediction.max(axis=0), out)
     assert out.sum(axis=0) == pytest.approx(np.ones(50), abs=1e-12)
     assert (out >= 0).all()
     assert (out[best, np.arange(50)] >= 1 / 7 - 1e-12).all()
@@ -178,9 +173,7 @@ def test_squarecb_takes_its_rate_from_horizon_and_regression():
 @pytest.mark.parametrize("reward", [0.0, 1.0, 0.3])
 def test_logistic_modes_solve_their_equation(prediction, square, reward):
     """The equation's slope is 1 + square p (1 - p), so the error of the step is the residual over that."""
-    given = (np.array([value]) for value in (prediction, square, reward))
-    response, weight, *scratch = np.empty((4, 1))
-    _logistic.find_modes(*given, response, weight, *scratch)
+    response, weight = logistic_thompson.find_modes(*np.array([[prediction], [square], [reward]]))
     step = (response - prediction) * weight / (1 + weight * square)  # the change along H^-1 x that Ridge will make
     p = 1 / (1 + np.exp(-(prediction + step * square)))
     assert np.abs(reward - p - step) / (1 + square * p * (1 - p)) < 1e-10
@@ -214,24 +207,23 @@ def test_logistic_thompson_moves_to_the_mode_of_its_posterior():
 def test_bootstrap_weights_have_their_distribution(thresholds):
     """Frequencies of 0, 1, 2, 3 over 200 000 draws, within 4.5 standard errors; mean 1."""
     n = 200_000
-    weight = np.empty(n)
-    _bootstrap.resample(Streams(2, n).agent.uniform(1), getattr(_bootstrap, thresholds), weight)
+    weight = bootstrapped_linear.resample(Streams(2, n).agent.uniform(1), getattr(bootstrapped_linear, thresholds))
     expected = {"DOUBLE_OR_NOTHING": [0.5, 0.0, 0.5, 0.0], "POISSON": np.exp(-1) / np.array([1, 1, 2, 6])}[thresholds]
-    for count, p in enumerate(expected):
-        assert abs((weight == count).mean() - p) <= 4.5 * np.sqrt(p * (1 - p) / n)
+    for times, p in enumerate(expected):
+        assert abs((weight == times).mean() - p) <= 4.5 * np.sqrt(p * (1 - p) / n)
     assert abs(weight.mean() - 1) < 4.5 / np.sqrt(n)
 
 
 def test_rewards_that_arrive_together_count_differently_in_a_bootstrap():
-    """In a round of its own or not, each reward has its own weights; one that comes alone has those it always had."""
+    """Each reward of a round has its own weights, and the first has those of a reward that comes alone."""
     player = agent("bootstrapped_linear").build(SHARED.build(Streams(6, 50)).problem, Streams(6, 50))
-    player._x, seen = np.ones((3, 1, 50)), []
-    for t in (4, 4, 4, 5):
+    draws = Streams(6, 50).agent
+    uniforms = [*np.split(draws.uniforms(4, 30), 3), draws.uniforms(5, 10)]
+    player.act(4, np.ones((3, 50)))
+    for t, uniform in zip((4, 4, 4, 5), uniforms, strict=True):
+        before = player.models.gram[::4, 0].copy()  # of arm 0 in each regression
         player.update(t, np.zeros(50, dtype=np.int64), Feedback(np.ones(50), np.zeros(50)))
-        seen.append(player._counts.copy())
-    assert np.array_equal(seen[0], Streams(6, 50).agent.uniforms(4, 10))
-    assert np.array_equal(seen[3], Streams(6, 50).agent.uniforms(5, 10))
-    assert len(np.unique(np.stack(seen))) == np.stack(seen).size
+        assert np.array_equal(player.models.gram[::4, 0] - before, 2.0 * (uniform >= 0.5))
 
 
 def test_every_bootstrap_replicate_is_a_regression_of_its_resampled_rounds():
@@ -254,6 +246,12 @@ def test_every_bootstrap_replicate_is_a_regression_of_its_resampled_rounds():
     np.testing.assert_allclose(player.models.theta[:, :, 0].T, expected, atol=1e-10)
 
 
+def scores(player, t, x, n_arms):
+    out = np.empty((n_arms, x.shape[-1]))
+    player.score(t, x, out)
+    return out
+
+
 def test_disjoint_oful_is_oful_on_features_in_blocks():
     """One parameter per arm is one parameter of length d K, for features that are 0 outside the arm's block."""
     d, n_arms, size = 2, 3, 2
@@ -269,7 +267,7 @@ def test_disjoint_oful_is_oful_on_features_in_blocks():
             wide[d * a : d * a + d, a] = context
         action = disjoint.act(t, context).copy()
         whole.act(t, wide)
-        assert whole._scores == pytest.approx(disjoint._scores, rel=1e-9)
+        assert scores(whole, t, wide, n_arms) == pytest.approx(scores(disjoint, t, context[:, None], n_arms), rel=1e-9)
         feedback = shared.step(t, action)
         disjoint.update(t, action, feedback)
         whole.update(t, action, feedback)
@@ -292,7 +290,7 @@ def test_features_of_length_0_have_index_and_width_0():
     player = agent("linucb").build(env.problem, Streams(0, 2))
     for t in range(1, 20):
         player.act(t, env.observe(t))
-        assert (player._scores[0] == 0).all()
+        assert (scores(player, t, env.observe(t), 2)[0] == 0).all()
         player.update(t, np.ones(2, dtype=np.int64), Feedback(np.full(2, -1.0), np.zeros(2)))
     assert (player.act(20, env.observe(20)) == 0).all()
 
@@ -305,7 +303,7 @@ def test_features_of_length_0_have_index_and_width_0():
 )
 def test_it_declines_an_environment_without_a_context(name):
     env = environment("gaussian", means=[0.0, 1.0]).build(Streams(0, 2))
-    with pytest.raises(UnsupportedProblem, match="needs a context, and the environment shows none"):
+    with pytest.raises(UnsupportedProblem, match="needs a context"):
         agent(name).build(env.problem, Streams(0, 2))
 
 
@@ -317,14 +315,14 @@ def test_one_parameter_for_all_arms_needs_features_of_each():
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "said"),
+    ("name", "parameters", "message"),
     [
         ("linucb", {"alpha": -1.0}, "alpha must be at least 0"),
         ("linucb", {"delta": 0.0}, "delta must lie in (0, 1)"),
         ("oful", {"delta": 1.0}, "delta must lie in (0, 1)"),
         ("oful", {"parameter_norm": -1.0}, "parameter_norm must be at least 0"),
         ("oful", {"radius": "closed", "feature_norm": -1.0}, "feature_norm must be at least 0"),
-        ("oful", {"feature_norm": 5.0}, "feature_norm is of use with radius='closed' alone"),
+        ("oful", {"feature_norm": 5.0}, "radius='closed'"),
         ("oful", {"scale": 0.0}, "scale must be positive"),
         ("squarecb", {"scale": 1e300}, "scale must be positive and at most 1e75"),
         ("lin_ts", {"delta": 2.0}, "delta must lie in (0, 1)"),
@@ -336,9 +334,9 @@ def test_one_parameter_for_all_arms_needs_features_of_each():
         ("bootstrapped_linear", {"prior_sd": -1.0}, "prior_sd must be at least 0"),
     ],
 )
-def test_a_wrong_parameter_is_refused_with_its_value(name, parameters, said):
+def test_a_wrong_parameter_is_refused_with_its_value(name, parameters, message):
     problem = FRESH.build(Streams(0, 2)).problem
-    with pytest.raises(BadParameter, match=re.escape(said)):
+    with pytest.raises(BadParameter, match=re.escape(message)):
         agent(name, **parameters).build(problem, Streams(0, 2))
 
 
@@ -364,7 +362,7 @@ class Broken:
 
 
 @pytest.mark.parametrize(
-    ("change", "said"),
+    ("change", "message"),
     [
         (lambda x: x[0], r"round 4: the environment's context must be float64 of shape \(2, 3, \d+\), got float64 of"),
         (lambda x: x.astype(np.float32), "must be float64 of shape .*, got float32 of shape"),
@@ -374,15 +372,13 @@ class Broken:
     ],
 )
 @pytest.mark.parametrize("name", ["linucb", "lin_ts", "squarecb"])
-def test_a_context_that_cannot_be_read_stops_the_run(change, said, name, monkeypatch):
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
+def test_a_context_that_cannot_be_read_stops_the_run(change, message, name):
     register_environment("broken")(type("Mine", (Broken,), {"change": staticmethod(change)}))
-    with pytest.raises(PlayError, match=said):
+    with pytest.raises(PlayError, match=message):
         simulate(environment("broken"), agent(name), horizon=20, replications=4)
 
 
 def test_a_nan_between_checkpoints_is_noticed_by_the_agent(monkeypatch):
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
     register_environment("broken")(type("Mine", (Broken,), {"change": staticmethod(lambda x: x * np.nan)}))
     monkeypatch.setattr(jobs, "probe", lambda *_: None)  # which would notice it first
     with pytest.raises(PlayError, match="round 4: FloatingPointError: a score is not a number"):
@@ -392,7 +388,7 @@ def test_a_nan_between_checkpoints_is_noticed_by_the_agent(monkeypatch):
 @pytest.mark.parametrize("gamma", [0.0, 5.0])
 def test_squarecb_gives_arms_that_are_not_there_no_chance(gamma):
     prediction, p = np.array([[-HUGE], [0.5], [0.3]]), np.empty((3, 1))
-    _squarecb.inverse_gap_weights(prediction, np.array([gamma]), np.array([1]), np.array([0.5]), p)
+    inverse_gap_weights(prediction, np.array([gamma]), np.array([1]), np.array([0.5]), p)
     assert p[0] == 0
     assert p[1] > p[2] > 0
     assert p.sum() == pytest.approx(1)

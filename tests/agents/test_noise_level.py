@@ -14,13 +14,13 @@ SHOP = environment("linear", n_arms=4, n_features=3, shared=True, link="logistic
 TABLE = environment("bernoulli", means=[0.1, 0.3, 0.5, 0.9])
 
 
-def regret(name, env, unit=1.0, start=0.0, declared=(0.0, 1.0), horizon=1000, size=8):
+def regret(name, env, unit=1.0, start=0.0, declared=(0.0, 1.0), horizon=1000, size=8, **parameters):
     """Regret in clicks of an agent that is told ``start + unit click``."""
     game = env.build(Streams(1, size))
     problem = replace(game.problem, reward_range=declared, horizon=horizon)
     if problem.context is not None:  # with a constant, so that a linear model can know the start
         problem = replace(problem, context=replace(problem.context, n_features=4, feature_norm=2.0**0.5))
-    player, total = agent(name).build(problem, Streams(1, size)), np.zeros(size)
+    player, total = agent(name, **parameters).build(problem, Streams(1, size)), np.zeros(size)
     for t in range(1, horizon + 1):
         x = game.observe(t) if problem.context else None
         action = player.act(t, None if x is None else np.concatenate([x, np.ones((1, size))]))
@@ -42,6 +42,10 @@ def test_it_learns_however_wide_the_declared_interval_is(name):
     wide = regret(name, env, unit=8.0, start=-100.0, declared=(-10_000.0, 10_000.0))
     assert wide < max(2.0 * usual, 0.1 * uniform)
     assert wide < 0.7 * uniform
+
+
+def test_the_closed_radius_of_oful_takes_a_noise_level_that_is_learnt():
+    assert regret("oful", SHOP, unit=8.0, declared=(0.0, 10_000.0), radius="closed") < regret("uniform", SHOP)
 
 
 @pytest.mark.parametrize("name", ["oful", "lin_ts", "d_linucb", "squarecb", "bootstrapped_linear"])

@@ -65,8 +65,9 @@ def test_contexts_go_to_the_nearest_centre_and_the_lower_of_equals():
     it = build(6, bins=5)
     assert it.centres == pytest.approx([-0.07, 0.09, 0.25, 0.41, 0.57])
     it.centres[:] = [0.0, 1.0, 2.0, 3.0, 4.0]
-    it.act(1, np.array([[-0.15, 0.5, 0.51, 1.5, 2.5, 0.65]]))
-    assert it._place.tolist() == [0, 0, 1, 1, 2, 1]
+    action = it.act(1, np.array([[-0.15, 0.5, 0.51, 1.5, 2.5, 0.65]]))
+    it.update(1, action, Feedback(np.full(6, -1.0), np.zeros(6)))
+    assert it.rounds.argmax(axis=0).tolist() == [0, 0, 1, 1, 2, 1]
 
 
 def test_twenty_steps_that_reach_no_distribution_lead_to_uniform_play():

@@ -1,0 +1,67 @@
+"""Base classes for families of agents: shared parameters are explained once, and the largest score is played."""
+
+from __future__ import annotations
+
+import inspect
+import re
+
+import numpy as np
+
+from bandits.numerics.arrays import empty
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, IntArray, Problem
+
+from .stochastic._index import Tie, play_largest
+
+__all__ = ["Family", "ScorePolicy"]
+
+_ARGS = "\n\nArgs:\n"
+
+
+class Family:
+    """Agents that share parameters.
+
+    A class explains under "Args" only what is its own. Its other parameters get the lines of its base classes, so that
+    ``help`` and the reference explain every parameter of every agent.
+    """
+
+    def __init_subclass__(cls) -> None:
+        own = _explained(cls)
+        inherited = {name: lines for base in cls.__mro__[:0:-1] for name, lines in _explained(base).items()}
+        missing = [inherited[name] for name in inspect.signature(cls).parameters if name in inherited.keys() - own]
+        if cls.__doc__ and missing:
+            description, _, sections = inspect.cleandoc(cls.__doc__).partition(_ARGS)
+            _, gap, others = sections.partition("\n\n")
+            cls.__doc__ = description + _ARGS + "\n".join([*own.values(), *missing]) + gap + others
+
+
+def _explained(cls: type) -> dict[str, str]:
+    """The entries under "Args" of a class's docstring, by the name of their parameter."""
+    args = inspect.cleandoc(cls.__doc__ or "").partition(_ARGS)[2].partition("\n\n")[0]
+    return {entry.partition(":")[0].strip(): entry for entry in re.split(r"\n(?= {4}\S)", args) if entry}
+
+
+class ScorePolicy(Family):
+    """Plays the arm with the largest score.
+
+    Args:
+        tie: Among equal scores play the "first" arm, or a "random" one.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
+        self._problem, self._stream = problem, streams.agent
+        self._tie = streams.ties if tie == "random" else None
+        self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
+
+    def largest(self, t: int, scores: FloatArray) -> IntArray:
+        """The arm with the largest score, of those that are there: (K, B) to (B,)."""
+        return play_largest(self._problem, self._tie, t, scores, self._action, self._best)
+
+    def largest_number(self, t: int, scores: FloatArray) -> IntArray:
+        """Like `largest`, and refuse scores that are not numbers: features can be anything."""
+        action = self.largest(t, scores)
+        if np.isnan(self._best).any():
+            raise FloatingPointError(
+                "a score is not a number: take out NaN and infinite features and rewards, and scale large ones"
+            )
+        return action

@@ -1,0 +1,52 @@
+"""What families of agents share: checks of parameters, and the help for them."""
+
+from __future__ import annotations
+
+import inspect
+import math
+
+import pytest
+
+from bandits.agents import LinUCB
+from bandits.agents._checks import check_at_least, check_positive, check_within
+
+
+@pytest.mark.parametrize(
+    ("interval", "inside"), [("(0, 1)", [0.5]), ("[0, 1)", [0, 0.5]), ("(0, 1]", [0.5, 1]), ("[0, 1]", [0, 0.5, 1])]
+)
+def test_an_interval_has_the_ends_that_its_brackets_say(interval, inside):
+    for value in (-0.5, 0, 0.5, 1, 1.5, math.nan):
+        if value in inside:
+            check_within("delta", value, interval)
+        else:
+            with pytest.raises(ValueError, match=f"delta .*got {value}: why"):
+                check_within("delta", value, interval, "why")
+
+
+@pytest.mark.parametrize("value", [-1.0, math.inf, math.nan])
+def test_what_is_negative_or_not_finite_is_refused(value):
+    with pytest.raises(ValueError, match=f"c .*got {value}"):
+        check_positive("c", value)
+    with pytest.raises(ValueError, match=f"c .*got {value}"):
+        check_at_least("c", value, 0)
+
+
+def test_a_subclass_explains_the_parameters_that_it_takes_and_its_own_words_come_first():
+    class Mine(LinUCB):
+        """My agent.
+
+        Args:
+            alpha: In my words,
+                on two lines.
+
+        Attributes:
+            mine: Something.
+        """
+
+        def __init__(self, problem, streams, *, alpha=1.0, ridge=1.0):
+            super().__init__(problem, streams, alpha=alpha, ridge=ridge)
+
+    description, args, attributes = inspect.getdoc(Mine).split("\n\n")
+    assert (description, attributes) == ("My agent.", "Attributes:\n    mine: Something.")
+    assert args.startswith("Args:\n    alpha: In my words,\n        on two lines.\n    ridge: Lambda")
+    assert "delta:" not in args
