@@ -57,8 +57,8 @@ def play(
 
 
 def arrays(feedback: Feedback) -> dict[str, np.ndarray]:
-    found = {field.name: getattr(feedback, field.name) for field in fields(Feedback)}
-    return {name: values for name, values in found.items() if values is not None}
+    by_name = {field.name: getattr(feedback, field.name) for field in fields(Feedback)}
+    return {name: values for name, values in by_name.items() if values is not None}
 
 
 def copied(feedback: Feedback) -> Feedback:
@@ -85,9 +85,9 @@ def assert_same_log_for_any_batch(cell: Cell, expected: np.ndarray):
     """The first seven where there are no more, two others, and the last one alone."""
     whole = SimulationJob(cell, 20).run(0, 20).combine_chunks()
     fewer = replace(cell, replications=7)
-    for job, first, count in ((SimulationJob(fewer, 7), 0, 7), (SimulationJob(cell, 2), 17, 3)):
-        same = whole.slice(first * len(CHECKPOINTS), count * len(CHECKPOINTS)).combine_chunks()
-        assert job.run(first, count).equals(same), f"{count} from {first} on, in batches of {job.batch}"
+    for job, first, size in ((SimulationJob(fewer, 7), 0, 7), (SimulationJob(cell, 2), 17, 3)):
+        same = whole.slice(first * len(CHECKPOINTS), size * len(CHECKPOINTS)).combine_chunks()
+        assert job.run(first, size).equals(same), f"{size} from {first} on, in batches of {job.batch}"
 
 
 def assert_no_leak(cell: Cell, expected: np.ndarray):
@@ -135,12 +135,12 @@ def assert_only_looks_at_what_it_is_lent(cell: Cell, expected: np.ndarray):
 
     def absorb(t, action, feedback):
         mine = copied(feedback)
-        given = [action, *arrays(feedback).values(), *contexts[:1]]
-        got = [action.copy(), *arrays(mine).values(), *contexts[1:]]
-        player.update(t, got[0], mine)
-        for before, after in zip(given, got, strict=True):
+        originals = [action, *arrays(feedback).values(), *contexts[:1]]
+        copies = [action.copy(), *arrays(mine).values(), *contexts[1:]]
+        player.update(t, copies[0], mine)
+        for before, after in zip(originals, copies, strict=True):
             assert before.tobytes() == after.tobytes()
-            after.fill(0 if after is got[0] else 1e6)
+            after.fill(0 if after is copies[0] else 1e6)
 
     assert (play(env, player, absorb=absorb, lent=lent) == expected).all()
 

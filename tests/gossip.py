@@ -59,20 +59,20 @@ def play(env, player, horizon: int = HORIZON, change=lambda t, reward: None):
 class Learner:
     def __init__(self, arms: list[int], n_sticky: int) -> None:
         self.arms, self.n_sticky = list(arms), n_sticky
-        self.count: dict[int, int] = {}
+        self.pulls: dict[int, int] = {}
         self.sum: dict[int, float] = {}
         self.plays: dict[int, int] = {}  # in this phase
         self.offer = arms[0]
 
     def choose(self, t: int, scale: float) -> int:
         def index(arm: int) -> float:
-            n = self.count.get(arm, 0)
+            n = self.pulls.get(arm, 0)
             return self.sum[arm] / n + scale * math.sqrt(4.0 * math.log(t) / n) if n else math.inf
 
         return max(self.arms, key=index)  # the first of equals
 
     def learn(self, arm: int, reward: float) -> None:
-        self.count[arm] = self.count.get(arm, 0) + 1
+        self.pulls[arm] = self.pulls.get(arm, 0) + 1
         self.sum[arm] = self.sum.get(arm, 0.0) + reward
         self.plays[arm] = self.plays.get(arm, 0) + 1
 

@@ -52,7 +52,7 @@ def plays_by_what_has_arrived() -> Callable[..., None]:
         for t in range(1, horizon + 1):
             action = it.act(t)
             for b in range(size):
-                arrived = sorted((one for one in sent[b] if one[0] < t), key=lambda one: one[0])
+                arrived = sorted((entry for entry in sent[b] if entry[0] < t), key=lambda entry: entry[0])
                 assert action[b] == np.argmax([index(t, arrived, k) for k in range(n_arms)])
             reward = rewards[t, action, np.arange(size)]
             delay, _ = law.delays(t, reward, Streams(1, size).delay)

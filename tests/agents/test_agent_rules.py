@@ -15,7 +15,7 @@ from agent_rules import (
     keeps,
 )
 
-from bandits import agent, environment, register_agent, registry
+from bandits import agent, environment, register_agent
 from bandits.simulation import job as jobs
 
 
@@ -131,31 +131,30 @@ BROKEN_IN_CONTEXT = [
 
 
 @pytest.fixture
-def own_registry(monkeypatch):
-    """What a test registers is gone after it, and nothing is found out before the check looks."""
+def no_probe(monkeypatch):
+    """Nothing is found out before the check looks."""
     monkeypatch.setattr(jobs, "probe", lambda *_: None)
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
 
 
 @pytest.mark.parametrize(("broken", "check"), BROKEN, ids=lambda x: x.__name__)
-def test_the_check_finds_an_agent_that_breaks_the_rule(own_registry, broken, check):
+def test_the_check_finds_an_agent_that_breaks_the_rule(no_probe, broken, check):
     register_agent("broken")(broken)
     with pytest.raises(AssertionError):
         keeps(cell_of(environment("gaussian", prior="normal", n_arms=5), agent("broken")), check)
 
 
 @pytest.mark.parametrize(("broken", "check"), BROKEN_IN_CONTEXT, ids=lambda x: x.__name__)
-def test_the_check_finds_an_agent_that_breaks_the_rule_with_a_context(own_registry, broken, check):
+def test_the_check_finds_an_agent_that_breaks_the_rule_with_a_context(no_probe, broken, check):
     register_agent("broken")(broken)
     with pytest.raises(AssertionError):
         keeps(cell_of(environment("linear", n_arms=5, n_features=3), agent("broken")), check)
 
 
-def test_an_agent_that_breaks_no_rule_with_a_context_passes_every_check(own_registry):
+def test_an_agent_that_breaks_no_rule_with_a_context_passes_every_check(no_probe):
     register_agent("sound")(FollowsContext)
     keeps(cell_of(environment("linear", n_arms=5, n_features=3), agent("sound")), *CHECKS)
 
 
-def test_an_agent_that_breaks_no_rule_passes_every_check(own_registry):
+def test_an_agent_that_breaks_no_rule_passes_every_check(no_probe):
     register_agent("sound")(Follower)
     keeps(cell_of(environment("gaussian", prior="normal", n_arms=5), agent("sound")), *CHECKS)

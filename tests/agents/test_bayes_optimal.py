@@ -1,6 +1,5 @@
 """Play planned by dynamic programming: against a recursion, published indices, and the regret that theory gives."""
 
-import importlib
 from functools import cache
 
 import numpy as np
@@ -8,10 +7,10 @@ import pytest
 from scipy import stats
 
 from bandits import Policy, agent, environment, simulate
+from bandits.agents.stochastic import gittins
+from bandits.agents.stochastic.bayes_optimal import plan
 from bandits.errors import UnsupportedProblem
 
-plan = importlib.import_module("bandits.agents.stochastic.bayes_optimal").plan
-gittins = importlib.import_module("bandits.agents.stochastic.gittins")
 indices = gittins.indices
 
 
@@ -23,7 +22,7 @@ def value(left, *state):
     worth = []
     for arm in (0, 2):
         win = (1 + state[arm]) / (2 + state[arm] + state[arm + 1])
-        won, lost = (tuple(n + (i == place) for i, n in enumerate(state)) for place in (arm, arm + 1))
+        won, lost = (tuple(n + (i == entry) for i, n in enumerate(state)) for entry in (arm, arm + 1))
         worth.append(win * (1 + value(left - 1, *won)) + (1 - win) * value(left - 1, *lost))
     return max(worth)
 
@@ -51,9 +50,9 @@ def test_gittins_indices_after_many_plays_are_those_of_a_longer_table():
     longer = np.zeros((320, 320))
     gittins.fill_indices(1.0, 1.0, 0.9, longer)
     for n in (40, 60, 100, 200):
-        found = np.empty((1, 1))
-        gittins.look_up(np.full((1, 1), n / 2), np.full((1, 1), float(n)), 1.0, 1.0, indices(1.0, 1.0, 0.9), found)
-        assert found[0, 0] - 0.5 == pytest.approx(longer[n, n // 2] - 0.5, rel=0.08)
+        index = np.empty((1, 1))
+        gittins.look_up(np.full((1, 1), n / 2), np.full((1, 1), float(n)), 1.0, 1.0, indices(1.0, 1.0, 0.9), index)
+        assert index[0, 0] - 0.5 == pytest.approx(longer[n, n // 2] - 0.5, rel=0.08)
 
 
 def test_gittins_indices_are_those_of_published_tables():

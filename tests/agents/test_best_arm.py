@@ -54,9 +54,9 @@ def test_kl_lucb_stops_in_practice_as_the_code_of_its_author_does(pulls, means, 
 
 
 def test_with_one_rule_kl_lucb_takes_about_twice_as_many_samples_as_track_and_stop():
-    place = environment("bernoulli", means=[0.5, 0.3, 0.2])
+    env = environment("bernoulli", means=[0.5, 0.3, 0.2])
     agents = [agent(name, delta=0.1, threshold="practical") for name in ("track_and_stop", "kl_lucb")]
-    best, other = simulate(place, agents, horizon=5000, replications=200).answers()["samples"]
+    best, other = simulate(env, agents, horizon=5000, replications=200).answers()["samples"]
     assert 1.5 < other / best < 2.5
 
 
@@ -130,8 +130,8 @@ def test_sequential_halving_gives_the_same_answer_whenever_it_is_asked():
 
 
 def test_agents_that_stop_have_no_place_among_those_that_play_on():
-    place = environment("bernoulli", means=[0.2, 0.9])
-    log = simulate(place, [agent("sequential_halving"), agent("ucb1")], horizon=100, replications=5)
+    env = environment("bernoulli", means=[0.2, 0.9])
+    log = simulate(env, [agent("sequential_halving"), agent("ucb1")], horizon=100, replications=5)
     assert dict(zip(log.summary()["agent"], np.isnan(log.summary()["ratio"]), strict=True)) == {
         "sequential_halving": True,
         "ucb1": False,
@@ -143,15 +143,15 @@ def test_agents_that_stop_have_no_place_among_those_that_play_on():
 @pytest.mark.parametrize("arrivals", [{"missing": 0.3}, {"delay": "exponential:5"}, {"batch_every": 24}])
 @pytest.mark.parametrize("name", ["sequential_halving", "successive_elimination"])
 def test_it_answers_whatever_rewards_are_late_or_lost(name, arrivals):
-    place = environment("bernoulli", means=[0.9] + 7 * [0.1], **arrivals)
-    found = simulate(place, agent(name), horizon=1000, replications=50).answers().iloc[0]
-    assert found["undecided"] == 0
-    assert found["wrong"] == 0
+    env = environment("bernoulli", means=[0.9] + 7 * [0.1], **arrivals)
+    answers = simulate(env, agent(name), horizon=1000, replications=50).answers().iloc[0]
+    assert answers["undecided"] == 0
+    assert answers["wrong"] == 0
 
 
 def test_sequential_halving_prefers_no_arm_whose_rewards_are_still_on_their_way():
-    place = environment("gaussian", means=[-1.0] + 15 * [-3.0], sd=0.5, delay=40)
-    assert simulate(place, agent("sequential_halving"), horizon=200).answers()["wrong"].iloc[0] == 0
+    env = environment("gaussian", means=[-1.0] + 15 * [-3.0], sd=0.5, delay=40)
+    assert simulate(env, agent("sequential_halving"), horizon=200).answers()["wrong"].iloc[0] == 0
 
 
 @pytest.mark.parametrize("name", ["track_and_stop", "top_two_thompson"])
@@ -165,22 +165,22 @@ def test_where_half_of_the_rewards_are_missing_it_takes_twice_as_many_samples(na
 
 @pytest.mark.parametrize("shuffle", [False, True])
 def test_any_of_several_best_arms_is_a_right_answer(shuffle):
-    place = environment("bernoulli", means=[0.2, 0.9, 0.9])
-    log = simulate(place, agent("sequential_halving"), horizon=500, replications=50, shuffle_arms=shuffle)
+    env = environment("bernoulli", means=[0.2, 0.9, 0.9])
+    log = simulate(env, agent("sequential_halving"), horizon=500, replications=50, shuffle_arms=shuffle)
     assert log.answers()["wrong"].tolist() == [0.0]
 
 
 @pytest.mark.parametrize(
-    "place",
+    "env",
     [
         environment("gaussian_side_observations", means=[0.2, 0.9, 0.9], sigma=0.1, graph="standard"),
         environment("linear", features=[[0.0, 1.0], [1.0, 0.0], [1.0, 0.0]], parameter=[0.9, 0.2], sd=0.1),
         environment("misspecified_linear", features=[[-1.0], [1.0], [1.0]], epsilon=0.0, sd=0.1),
     ],
-    ids=lambda place: place.name,
+    ids=lambda env: env.name,
 )
-def test_so_it_is_where_arms_have_features_or_show_others(place):
-    log = simulate(place, agent("sequential_halving"), horizon=100, replications=50)
+def test_so_it_is_where_arms_have_features_or_show_others(env):
+    log = simulate(env, agent("sequential_halving"), horizon=100, replications=50)
     assert log.answers()["wrong"].tolist() == [0.0]
 
 
@@ -204,5 +204,5 @@ def test_whoever_must_stop_early_learns_which_arm_leads(looks_for_best):
 
 def test_who_may_name_an_arm_close_to_the_best_has_no_lower_bound():
     agents = [agent("lucb"), agent("lucb", epsilon=0.1)]
-    found = simulate(environment("bernoulli", means=[0.5, 0.499]), agents, horizon=10, replications=2).answers()
-    assert list(found["fewest"].isna()) == [False, True]
+    answers = simulate(environment("bernoulli", means=[0.5, 0.499]), agents, horizon=10, replications=2).answers()
+    assert list(answers["fewest"].isna()) == [False, True]

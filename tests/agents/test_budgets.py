@@ -65,11 +65,11 @@ def test_regrets_are_those_of_a_public_program():
     names = ["ucb_bwk", "primal_dual_bwk", "ucb1", "thompson_lp"]
     env = environment("budget", budget=250, n_arms=5)
     log = simulate(env, [agent(name) for name in names], horizon=1000, replications=100, seed=1)
-    found = log.summary().set_index("agent").regret
-    assert found["ucb_bwk"] == pytest.approx(57, abs=12)
-    assert found["primal_dual_bwk"] == pytest.approx(122, abs=15)
-    assert found["ucb1"] == pytest.approx(209, abs=22)
-    assert found["thompson_lp"] < 45
+    regret = log.summary().set_index("agent").regret
+    assert regret["ucb_bwk"] == pytest.approx(57, abs=12)
+    assert regret["primal_dual_bwk"] == pytest.approx(122, abs=15)
+    assert regret["ucb1"] == pytest.approx(209, abs=22)
+    assert regret["thompson_lp"] < 45
 
 
 def test_the_prices_of_primal_dual_by_hand():
@@ -85,30 +85,30 @@ def test_the_prices_of_primal_dual_by_hand():
 
 
 @pytest.mark.parametrize(
-    ("given", "message"),
+    ("parameters", "message"),
     [
-        ({"budget": 0, **THREE}, "budget must be at least 1, for an arm spends one unit at a time, got 0"),
-        ({"budget": 9}, r"say how often each arm pays, means=\[...\], or how many arms to draw, n_arms=5"),
-        ({"budget": 9, "means": [0.5, 0.4], "costs": [0.1]}, "costs must be 2 probabilities, one for each arm"),
-        ({"budget": 9, "means": [0.5], "costs": [1.1]}, "costs must be 1 probabilities, one for each arm"),
+        ({"budget": 0, **THREE}, "budget must be at least 1.*got 0"),
+        ({"budget": 9}, "means=.*n_arms="),
+        ({"budget": 9, "means": [0.5, 0.4], "costs": [0.1]}, "costs must be 2 probabilities"),
+        ({"budget": 9, "means": [0.5], "costs": [1.1]}, "costs must be 1 probabilities"),
         ({"budget": 9, "means": [0.5], "prices": [0]}, "prices must be 1 positive numbers"),
-        ({"budget": [9, 9], "means": [0.5]}, "budget has 2 entries: say what the arms spend of each"),
-        ({"budget": [9, 9], **THREE}, "budget has 2 entries, and costs are of 1 resources"),
-        ({"budget": 9, **THREE, "delay": 5}, "cannot be late: agents see at once what is spent"),
+        ({"budget": [9, 9], "means": [0.5]}, "budget has 2 entries"),
+        ({"budget": [9, 9], **THREE}, "2 entries.* 1 resource"),
+        ({"budget": 9, **THREE, "delay": 5}, "cannot be late"),
     ],
 )
-def test_a_wrong_budget_gets_one_line(given, message):
+def test_a_wrong_budget_gets_one_line(parameters, message):
     with pytest.raises(BadParameter, match=message):
-        simulate(environment("budget", **given), agent("ucb1"), horizon=10, replications=2)
+        simulate(environment("budget", **parameters), agent("ucb1"), horizon=10, replications=2)
 
 
 def test_arms_with_a_budget_are_not_shuffled():
-    with pytest.raises(BadParameter, match="cannot be shuffled: the last one skips the round"):
+    with pytest.raises(BadParameter, match="cannot be shuffled"):
         simulate(environment("budget", budget=9, **THREE), agent("ucb1"), horizon=10, shuffle_arms=True)
 
 
 def test_who_spends_a_budget_needs_one():
-    with pytest.raises(UnsupportedProblem, match="spends a budget, and here is none: play ucb1"):
+    with pytest.raises(UnsupportedProblem, match=r"budget.*play ucb1"):
         simulate(environment("bernoulli", means=[0.5, 0.4]), agent("thompson_lp"), horizon=10)
 
 

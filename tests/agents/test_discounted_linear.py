@@ -106,8 +106,10 @@ def test_the_discount_is_that_of_the_authors():
 def test_forgetting_pays_where_tastes_turn_over_and_costs_where_they_do_not():
     regret = {}
     for name in ("d_linucb", "d_lin_ts", "linucb", "lin_ts"):
-        given = {"variation": 4.0} if name.startswith("d_") else {}
-        log = simulate(TURNS, agent(name, **given), horizon=3000, replications=20, checkpoints=[1000, 3000]).to_pandas()
+        parameters = {"variation": 4.0} if name.startswith("d_") else {}
+        log = simulate(
+            TURNS, agent(name, **parameters), horizon=3000, replications=20, checkpoints=[1000, 3000]
+        ).to_pandas()
         regret[name] = [log[log.t == t]["regret"].mean() for t in (1000, 3000)]
     for forgets, keeps in (("d_linucb", "linucb"), ("d_lin_ts", "lin_ts")):
         assert regret[forgets][0] > regret[keeps][0]
@@ -139,7 +141,7 @@ def test_drift_has_the_length_that_is_asked_for():
 
 
 @pytest.mark.parametrize(
-    ("parameters", "says"),
+    ("parameters", "message"),
     [
         ({"starts": [2, 5]}, "starts must be increasing rounds, the first one 1"),
         ({"starts": []}, "starts must be increasing rounds"),
@@ -149,13 +151,13 @@ def test_drift_has_the_length_that_is_asked_for():
         ({"parameters": [[1, 0, 0]]}, "parameter must be 2 numbers"),
     ],
 )
-def test_a_wrong_world_is_refused(parameters, says):
-    with pytest.raises(BadParameter, match=says):
+def test_a_wrong_world_is_refused(parameters, message):
+    with pytest.raises(BadParameter, match=message):
         environment("changing_linear", n_arms=2, n_features=2, **parameters).build(Streams(0, 2))
 
 
 @pytest.mark.parametrize(
-    ("parameters", "horizon", "error", "says"),
+    ("parameters", "horizon", "error", "message"),
     [
         ({"gamma": 0.0}, 10, BadParameter, "gamma must lie in"),
         ({"variation": 0.0}, 10, BadParameter, "variation must be positive"),
@@ -164,7 +166,7 @@ def test_a_wrong_world_is_refused(parameters, says):
     ],
 )
 @pytest.mark.parametrize("name", ["d_linucb", "d_lin_ts"])
-def test_a_wrong_discount_is_refused(name, parameters, horizon, error, says):
+def test_a_wrong_discount_is_refused(name, parameters, horizon, error, message):
     problem = replace(WORLD.build(Streams(0, 2)).problem, horizon=horizon)
-    with pytest.raises(error, match=says):
+    with pytest.raises(error, match=message):
         agent(name, **parameters).build(problem, Streams(0, 2))

@@ -59,21 +59,23 @@ def test_actions_equal_those_of_the_slow_loop(plus, gaussian):
     ]
     for t in range(1, 301):
         action = policy.act(t).copy()
-        assert action.tolist() == [one.act() for one in slow]
+        assert action.tolist() == [loop.act() for loop in slow]
         mean = means[action]
         reward = mean + sd[action] * rng.standard_normal(size) if gaussian else (rng.random(size) < mean).astype(float)
-        for b, one in enumerate(slow):
-            one.update(t, int(action[b]), float(reward[b]))
+        for b, loop in enumerate(slow):
+            loop.update(t, int(action[b]), float(reward[b]))
         policy.update(t, action, Feedback(reward, np.zeros(size)))
 
 
-def test_evidence_at_point_a_is_the_printed_one():
-    """Specification, section 5: n kl(.3, .6) = 1.83786897 < log 100, so the arm is kept."""
+def test_evidence_is_the_one_by_hand():
+    """n kl(.3, .6) = 1.83786897 < log 100, so the arm is kept."""
     policy = DMED(Problem(n_arms=2, reward_range=(0.0, 1.0)), Streams(0, 2))
     for arm, rewards in ((1, [1, 1, 1, 0, 0]), (0, [1, 1, 1] + [0] * 7)):
         for reward in rewards:
             policy.update(100, np.full(2, arm), Feedback(np.full(2, float(reward)), np.zeros(2)))
-    assert policy._against[0] == pytest.approx(1.83786897, abs=6e-9)
+    evidence = np.empty((2, 2))
+    policy.evidence.against(policy.mean, policy.pulls, evidence)
+    assert evidence[0] == pytest.approx(1.83786897, abs=6e-9)
     assert (policy.waiting[0] + policy.following[0]).tolist() == [1.0, 1.0]
 
 
@@ -89,10 +91,10 @@ def test_mean_regret_agrees_with_the_slow_loop(plus):
     means, horizon, rng = [0.8, 0.4], 200, np.random.default_rng(2)
     slow = []
     for _ in range(150):
-        one, regret = SlowDMED(2, plus, lambda j, p, q: kl(p, q)), 0.0
+        loop, regret = SlowDMED(2, plus, lambda j, p, q: kl(p, q)), 0.0
         for t in range(1, horizon + 1):
-            arm = one.act()
-            one.update(t, arm, float(rng.random() < means[arm]))
+            arm = loop.act()
+            loop.update(t, arm, float(rng.random() < means[arm]))
             regret += means[0] - means[arm]
         slow.append(regret)
     (cell,) = Experiment(

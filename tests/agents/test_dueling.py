@@ -186,17 +186,17 @@ def test_it_drops_the_best_option_as_rarely_as_it_promises(compare):
     wins[0, 1:], wins[1:, 0] = 0.501, 0.499
     env = environment("duels", wins=wins.tolist())
     player = agent("dueling_elimination", delta=0.3, compare=compare)
-    found = simulate(env, player, horizon=2000, replications=1000, seed=3, shuffle_arms=True).answers().iloc[0]
-    dropped = found["wrong"]
+    answers = simulate(env, player, horizon=2000, replications=1000, seed=3, shuffle_arms=True).answers().iloc[0]
+    dropped = answers["wrong"]
     assert 0 < dropped <= 0.3 + 3 * math.sqrt(0.3 * 0.7 / 1000)
 
 
 def test_a_leader_needs_fewer_duels_than_a_tournament_where_ratings_hold():
     env = environment("duels", ratings=[1200, 1100, 1100, 1100, 1100, 1100])
     players = [agent("dueling_elimination", compare=compare) for compare in ("leader", "all")]
-    found = simulate(env, players, horizon=5000, replications=200, seed=1, shuffle_arms=True).answers()
-    assert found["high"][0] < 0.75 * found["low"][1]
-    assert (found["samples"] > found["fewest"]).all()
+    answers = simulate(env, players, horizon=5000, replications=200, seed=1, shuffle_arms=True).answers()
+    assert answers["high"][0] < 0.75 * answers["low"][1]
+    assert (answers["samples"] > answers["fewest"]).all()
 
 
 def test_people_who_are_asked_at_once_compare_different_pairs():

@@ -96,7 +96,7 @@ def test_results_do_not_depend_on_the_batch(same_bits_in_any_batch):
 
 
 def test_wrong_parameters_and_unbounded_rewards_are_refused():
-    with pytest.raises(ValueError, match="eta must be positive.*, got -1"):
+    with pytest.raises(ValueError, match=r"eta must be positive.*, got -1"):
         EXP3(problem(3), Streams(0, 1), eta=-1.0)
     with pytest.raises(ValueError, match=r"gamma must lie in \[0, 1\], got 1.5"):
         EXP3(problem(3), Streams(0, 1), eta=1.0, gamma=1.5)

@@ -146,9 +146,9 @@ def influence(env_spec: Spec, spec: Spec, source: int, change):
         arrivals = env.network.arrivals
 
         def spy(t, arrivals=arrivals, passed=passed):
-            found = arrivals(t)
-            passed.extend((t, m.sender.copy(), m.receiver.copy()) for m in found)
-            return found
+            arrived = arrivals(t)
+            passed.extend((t, m.sender.copy(), m.receiver.copy()) for m in arrived)
+            return arrived
 
         env.network.arrivals = spy
         runs.append(play(env, player, change=change if altered else lambda t, reward: None))

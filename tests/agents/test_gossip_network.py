@@ -17,7 +17,7 @@ from gossip import (
     play,
 )
 
-from bandits import Streams, agent, environment
+from bandits import Experiment, Streams, agent, environment
 from bandits.agents import Gosine
 from bandits.network import Design, Network
 from bandits.simulation.experiment import Cell
@@ -38,7 +38,7 @@ def offers(n: int, size: int) -> np.ndarray:
 @pytest.mark.parametrize(("n", "group", "phases"), [(24, 6, 17.508527), (40, 5, 32.501412), (20, 10, 10.746780),
                                                     (15, 15, 5.996704), (6, 6, 3.809038)])  # fmt: skip
 def test_an_arm_spreads_by_pulls_as_fast_as_its_markov_chain(n, group, phases):
-    """One informed of a group; the project's specification, 2.6: expected phases until all are, within 4 errors."""
+    """One of a group is informed: the expected phases until all are, within 4 standard errors."""
     size = 1500
     network = Network(Streams(11, size).network, complete(n), 8)
     informed = np.zeros((n, size), dtype=np.int64)
@@ -48,8 +48,8 @@ def test_an_arm_spreads_by_pulls_as_fast_as_its_markov_chain(n, group, phases):
         if (took > 0).all():
             break
         network.pull(t, informed)
-        (answer,) = network.arrivals(t)
-        informed[:group] |= answer.arm[:group]
+        (reply,) = network.arrivals(t)
+        informed[:group] |= reply.arm[:group]
         took[(took == 0) & informed[:group].all(axis=0)] = t
     assert (took > 0).all()
     assert abs(took.mean() - phases) <= 4 * took.std() / math.sqrt(size)
@@ -67,17 +67,17 @@ def test_partners_follow_the_gossip_matrix():
     size = 20_000
     network = Network(Streams(1, size).network, gossip, 8)
     network.pull(5, offers(3, size))
-    (answer,) = network.arrivals(5)
+    (reply,) = network.arrivals(5)
     for i in range(2):
         for n in range(3):
             p = gossip[i, n]
-            assert abs((answer.sender[i] == n).mean() - p) <= 4.5 * math.sqrt(p * (1 - p) / size)
-    assert (answer.sender[2] == -1).all(), "a row of zeros asks nobody"
-    assert (answer.arm == answer.sender).all()
+            assert abs((reply.sender[i] == n).mean() - p) <= 4.5 * math.sqrt(p * (1 - p) / size)
+    assert (reply.sender[2] == -1).all(), "a row of zeros asks nobody"
+    assert (reply.arm == reply.sender).all()
     assert network.messages.tolist() == [[1] * size, [1] * size, [0] * size]
 
 
-def test_an_answer_is_as_of_the_question_and_arrives_after_the_delay():
+def test_a_reply_is_as_of_the_question_and_arrives_after_the_delay():
     network = Network(Streams(1, 50).network, complete(4), 8, delay=3)
     network.pull(7, offers(4, 50))
     network.pull(8, offers(4, 50) + 4)
@@ -87,18 +87,18 @@ def test_an_answer_is_as_of_the_question_and_arrives_after_the_delay():
     assert network.arrivals(12) == []
 
 
-def test_lost_answers_are_counted_and_do_not_arrive():
+def test_lost_replies_are_counted_and_do_not_arrive():
     size, loss = 5000, 0.3
     network = Network(Streams(1, size).network, complete(4), 8, loss=loss)
     network.pull(7, offers(4, size))
-    (answer,) = network.arrivals(7)
-    lost = (answer.arm == -1).mean()
+    (reply,) = network.arrivals(7)
+    lost = (reply.arm == -1).mean()
     assert abs(lost - loss) <= 4.5 * math.sqrt(loss * (1 - loss) / (4 * size))
     assert (network.messages == 1).all()
     whole = Network(Streams(1, size).network, complete(4), 8)
     whole.pull(7, offers(4, size))
     (other,) = whole.arrivals(7)
-    assert (other.arm == answer.arm)[answer.arm >= 0].all(), "loss moves no partner"
+    assert (other.arm == reply.arm)[reply.arm >= 0].all(), "loss moves no partner"
 
 
 def test_nobody_is_sent_more_than_the_budget():
@@ -111,22 +111,22 @@ def test_nobody_is_sent_more_than_the_budget():
     assert arrived == 3 * 4 * 9
 
 
-def test_who_is_away_neither_asks_nor_answers_until_it_returns():
+def test_who_is_away_neither_asks_nor_replies_until_it_returns():
     network = Network(Streams(1, 500).network, complete(4), 8, away=[[1, 5, 6]])
     for t in (4, 5, 6, 7):
         network.pull(t, offers(4, 500))
-        (answer,) = network.arrivals(t)
-        heard, told = (answer.arm[1] >= 0).any(), (answer.arm == 1).any()
-        assert (heard, told) == ((False, False) if t in (5, 6) else (True, True))
-        assert (answer.arm[[0, 2, 3]] >= 0).any(axis=1).all()
+        (reply,) = network.arrivals(t)
+        heard, spoke = (reply.arm[1] >= 0).any(), (reply.arm == 1).any()
+        assert (heard, spoke) == ((False, False) if t in (5, 6) else (True, True))
+        assert (reply.arm[[0, 2, 3]] >= 0).any(axis=1).all()
 
 
 def test_no_message_passes_between_the_parts_of_a_split_network_until_it_heals():
     network = Network(Streams(1, 500).network, complete(5), 8, splits=[[5, 6, 2]])
     for t in (4, 5, 6, 7):
         network.pull(t, offers(5, 500))
-        (answer,) = network.arrivals(t)
-        crossed = (answer.arm[:2] >= 2).any() or ((answer.arm[2:] >= 0) & (answer.arm[2:] < 2)).any()
+        (reply,) = network.arrivals(t)
+        crossed = (reply.arm[:2] >= 2).any() or ((reply.arm[2:] >= 0) & (reply.arm[2:] < 2)).any()
         assert crossed == (t in (4, 7))
 
 
@@ -154,7 +154,7 @@ def test_faults_cost_no_rows_and_no_bits(name, fault):
     assert (np.diff(log["regret"].to_numpy().reshape(6, 3, 6), axis=1) >= 0).all()
 
 
-def test_gosine_without_answers_keeps_its_first_arms():
+def test_gosine_without_replies_keeps_its_first_arms():
     env, player = build(ONE.with_parameters(loss=1.0), agent("gosine"))
     assert isinstance(player, Gosine)
     arms = np.sort(player.arms, axis=1)
@@ -163,8 +163,6 @@ def test_gosine_without_answers_keeps_its_first_arms():
 
 
 def test_a_population_that_cannot_spread_an_arm_is_told_so():
-    from bandits import Experiment
-
     ring = environment("collaborative", n_learners=8, n_bandits=4, n_arms=16, network="ring")
     with pytest.warns(UserWarning, match=r"bandit 0: learners 4 \(no path of gossip\); bandit 1: learners 5"):
         Experiment(
@@ -197,8 +195,6 @@ def agent_remarks(spec, name):
 
 
 def test_a_best_arm_that_nobody_keeps_is_named():
-    from bandits import Experiment
-
     means = [[0.1, 0.2, 0.3, 0.9, 0.1, 0.1, 0.1, 0.1], [0.9, 0.1, 0.1, 0.1, 0.2, 0.2, 0.1, 0.1]]
     spec = agent("gosine_context_unaware", sticky_size=1)
     env = environment("collaborative", n_learners=4, means=means)

@@ -8,37 +8,51 @@ import pytest
 from bandits import Problem, Streams, agent
 
 N = 12
+X = np.random.default_rng(0).normal(size=(N, 2))
+SEEN, OTHERS = [3, 5], [0, 1, 2, 4, 6, 7, 8, 9, 10, 11]
 
 
-@pytest.fixture
-def player():
-    """One that has seen an error and a right answer, in one of two replications with different items."""
-    x = np.random.default_rng(0).normal(size=(N, 2))
-    problem = Problem(n_arms=N, reward_range=(0.0, 1.0), arm_values=x, arm_groups=np.arange(N) % 2)
+def similarity(points):
+    """A Gaussian kernel of the width of the paper: ``h^2 = 2 mean squared distance / log((N - 1) / delta^2)``."""
+    squares = ((points[:, None] - points) ** 2).sum(axis=2)
+    return np.exp(-squares / (4 * squares.sum() / (N * (N - 1)) / np.log((N - 1) / 2e-12)))
+
+
+def posterior():
+    """Mean and covariance of the other items, if the first that was seen is an error and the second is none."""
+    x, groups = (X - X.mean(axis=0)) / X.std(axis=0), np.arange(N) % 2
+    moments = np.array([[*x[groups == g].mean(axis=0), *np.cov(x[groups == g].T, bias=True).ravel()] for g in groups])
+    kernel = similarity(x) * similarity(moments)  # the two main directions only turn the plane
+    across = kernel[np.ix_(OTHERS, SEEN)]
+    weights = across @ np.linalg.inv(kernel[np.ix_(SEEN, SEEN)])
+    return weights @ [100, -100], kernel[np.ix_(OTHERS, OTHERS)] - weights @ across.T
+
+
+def taught(waiting=()):
+    """An agent that has seen the two items in one of two replications, and waits for the labels of some others."""
+    away = np.isin(np.arange(N), [*SEEN, *waiting])[:, None]
+    problem = Problem(
+        n_arms=N, reward_range=(0.0, 1.0), arm_values=X, arm_groups=np.arange(N) % 2, absent=lambda t: away
+    )
     player = agent("gp_cdpp", theta=0.5).build(problem, Streams(0, 2))
-    player.learn_each(1, np.array([3, 5, 1]), np.array([1.0, 0.0, 1.0]), np.array([0, 0, 1]))
-    player.act(2)
+    player.learn_each(1, np.array([*SEEN, 1]), np.array([1.0, 0.0, 1.0]), np.array([0, 0, 1]))
     return player
 
 
-def test_the_mean_is_that_of_a_gaussian_process(player):
-    kernel, seen = player._kernel, [3, 5]
-    others = [k for k in range(N) if k not in seen]
-    expected = kernel[np.ix_(others, seen)] @ np.linalg.inv(kernel[np.ix_(seen, seen)]) @ [100, -100]
-    np.testing.assert_allclose(player.mean[others, 0], expected, atol=1e-5)
-    assert np.diag(kernel) == pytest.approx(1)
+def test_the_mean_is_that_of_a_gaussian_process():
+    player = taught()
+    player.act(2)
+    np.testing.assert_allclose(player.mean[OTHERS, 0], posterior()[0], atol=1e-5)
 
 
-def test_the_next_item_makes_the_determinant_large(player):
-    """Of a slow and obvious search, with two items that wait for their answers."""
-    items, matrix = player._matrix(0)
-    away = np.zeros((N, 2), dtype=bool)
-    away[[3, 5, items[0], items[4]]] = True
-    player._problem = Problem(n_arms=N, reward_range=(0.0, 1.0), absent=lambda t: away)
+def test_the_next_item_makes_the_determinant_large():
+    """Of a slow and obvious search, with two items that wait for their labels."""
+    mean, covariance = posterior()
+    a = 1 / (1 + np.exp(-mean))
+    matrix = 0.5 * covariance + 0.5 * np.diag(a + covariance @ (a * (1 - a) * (1 - 2 * a)) / 2)
     waits = [0, 4]
-    free = [i for i in range(len(items)) if i not in waits]
-    size = {i: np.linalg.det(matrix[np.ix_([*waits, i], [*waits, i])]) for i in free}
-    assert player.act(2)[0] == items[max(size, key=size.get)]
+    size = {i: np.linalg.det(matrix[np.ix_([*waits, i], [*waits, i])]) for i in range(N - 2) if i not in waits}
+    assert taught([OTHERS[i] for i in waits]).act(2)[0] == OTHERS[max(size, key=size.get)]
 
 
 @pytest.mark.parametrize(("errors", "sign"), [(9, 1), (10, -1)])

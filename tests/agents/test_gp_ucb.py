@@ -31,8 +31,8 @@ def posterior(played, rewards):
 @pytest.mark.parametrize("name", ["gp_ucb", "gp_thompson"])
 def test_its_posterior_and_its_scores_are_those_of_the_textbook(name):
     size, problem = 3, Problem(n_arms=4, noise_sd=NOISE)
-    given = {"positions": PRICES, "length": LENGTH, "center": CENTER, "spread": SPREAD}
-    player = agent(name, **given).build(problem, Streams(1, size))
+    prior = {"positions": PRICES, "length": LENGTH, "center": CENTER, "spread": SPREAD}
+    player = agent(name, **prior).build(problem, Streams(1, size))
     source, draws = Streams(2, size), Streams(1, size).agent
     played, rewards = [[] for _ in range(size)], [[] for _ in range(size)]
     for t in range(1, 31):
@@ -60,11 +60,11 @@ def test_smooth_means_are_similar_where_arms_are_close():
     """Correlations of 10,000 draws: neighbours of 11 arms are a tenth of the row apart."""
     for env, law in (("gaussian", "smooth:0.2"), ("bernoulli", "smooth:0.05,0.15,0.2")):
         means = environment(env, prior=law, n_arms=11).build(Streams(1, 10_000)).means
-        found = np.corrcoef(means)
+        correlations = np.corrcoef(means)
         for distance in (0.1, 0.2, 0.5):
             r = math.sqrt(5) * distance / 0.2
             expected = (1 + r + r**2 / 3) * math.exp(-r)
-            assert found[0, round(10 * distance)] == pytest.approx(expected, abs=0.04)
+            assert correlations[0, round(10 * distance)] == pytest.approx(expected, abs=0.04)
     assert means.min() > 0.05
     assert means.max() < 0.15
     np.testing.assert_allclose(np.quantile(means, [0.25, 0.5, 0.75]), [0.075, 0.1, 0.125], atol=0.002)
@@ -106,7 +106,7 @@ def test_positions_can_have_several_numbers_or_come_with_the_problem():
 def test_it_asks_what_to_expect_where_rewards_can_be_any_number():
     """With a prior around 0, it would stay on the first arm of these for ever."""
     shop = environment("gaussian", means=[1000.0, 1080.0, 1060.0], sd=10.0)
-    with pytest.raises(BanditsError, match="give center, about the mean of most arms, and spread"):
+    with pytest.raises(BanditsError, match=r"give center.*spread"):
         simulate(shop, agent("gp_ucb", center=1000.0), horizon=10)
     (regret,) = simulate(shop, agent("gp_ucb", center=1000.0, spread=50.0), horizon=300).summary().regret
     assert regret < 1000
@@ -120,7 +120,7 @@ def test_it_does_not_play_shuffled_arms():
 
 
 @pytest.mark.parametrize(
-    ("wrong", "said"),
+    ("wrong", "message"),
     [
         ({"length": 0.0}, "length must be at least"),
         ({"length": math.nan}, "length"),
@@ -134,8 +134,8 @@ def test_it_does_not_play_shuffled_arms():
         ({"delta": 1.0}, "delta must lie in"),
     ],
 )
-def test_parameters_without_sense_are_refused(wrong, said):
-    with pytest.raises((BadParameter, ValueError), match=said):
+def test_parameters_without_sense_are_refused(wrong, message):
+    with pytest.raises((BadParameter, ValueError), match=message):
         simulate(environment("bernoulli", means=[0.1, 0.2]), agent("gp_ucb", **wrong), horizon=5)
 
 

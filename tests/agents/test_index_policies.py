@@ -133,7 +133,7 @@ def feed(policy, arm, rewards, size=2):
 
 @pytest.mark.parametrize(("name", "parameters", "value"), AT_POINT_A)
 def test_index_at_point_a_is_the_printed_one(name, parameters, value):
-    """Specification, section 5: mean .3 of 10 pulls, t = 100, K = 5, T = 1000, best mean .6."""
+    """Mean .3 of 10 pulls, t = 100, K = 5, T = 1000, best mean .6."""
     policy = build(name, parameters, Problem(n_arms=N_ARMS, reward_range=(0.0, 1.0), horizon=HORIZON))
     feed(policy, 0, [1, 1, 1] + [0] * 7)
     feed(policy, 1, [1, 1, 1, 0, 0])

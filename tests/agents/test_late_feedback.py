@@ -43,7 +43,7 @@ every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.n
 
 def cells_of(name: str, **late) -> list[Cell]:
     """Each example of the agent on the first environment that it can play."""
-    found, target = [], registry.lookup("agent", name).target
+    cells, target = [], registry.lookup("agent", name).target
     for parameters in getattr(target, "examples", ({},)):
         for env in ENVIRONMENTS:
             if (env in POPULATIONS) != getattr(target, "plays_population", False):
@@ -53,9 +53,9 @@ def cells_of(name: str, **late) -> list[Cell]:
                 build(cell, 2)
             except UnsupportedProblem:
                 continue
-            found.append(cell)
+            cells.append(cell)
             break
-    return found
+    return cells
 
 
 def build(cell: Cell, size: int, first: int = 0):
@@ -174,7 +174,7 @@ def test_plays_are_outstanding_until_their_reward_has_arrived_or_is_lost():
         due = np.where(rng.random(size) < 0.5, np.inf, t + rng.integers(longest + 1, size=size))
         it.played(t, action)
         sent += zip([t] * size, due, range(size), action, strict=True)
-        lanes, arms = np.array([one[2:] for one in sent if one[1] == t], dtype=np.int64).reshape(-1, 2).T.copy()
+        lanes, arms = np.array([entry[2:] for entry in sent if entry[1] == t], dtype=np.int64).reshape(-1, 2).T.copy()
         it.learn_each(t, arms, np.zeros(arms.size), lanes)
         waiting, recent = np.zeros((2, n_arms, size))
         for s, arrival, b, k in sent:
@@ -206,8 +206,7 @@ class CountsQuestions(Counts):
 @pytest.mark.parametrize(
     ("broken", "check"), [(Counts, assert_need_not_learn), (CountsQuestions, assert_may_be_asked_twice)]
 )
-def test_the_check_finds_an_agent_that_breaks_the_rule(monkeypatch, broken, check):
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
+def test_the_check_finds_an_agent_that_breaks_the_rule(broken, check):
     register_agent("broken")(broken)
     with pytest.raises(AssertionError):
         check(cells_of("broken")[0])

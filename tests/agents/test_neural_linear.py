@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import sys
-
 import numpy as np
 import pytest
 
 from bandits import Feedback, Streams, agent, environment, simulate
+from bandits.agents.contextual._network import Network, first_network
 from bandits.errors import BadParameter
-
-agent("neural_linear").parameters  # noqa: B018 - loads the agents
-_network = sys.modules["bandits.agents.contextual._network"]
 
 
 def predictions(network, x):
@@ -21,20 +17,20 @@ def predictions(network, x):
 
 def test_a_step_follows_the_gradient_and_goes_its_share_of_the_way():
     lanes, model = np.arange(8), np.arange(8) % 3
-    old = _network.first_network(4, 2.0, 3, 6, Streams(1, 8).agent)
+    old = first_network(4, 2.0, 3, 6, Streams(1, 8).agent)
     x, reward = Streams(2, 8).agent.normals(1, 4), Streams(3, 8).agent.normals(1, 1)
-    new = _network.Network(*(table.copy() for table in old))
+    new = Network(*(table.copy() for table in old))
     new.learn(x[:, None].copy(), model[None], reward, 1e-6)
     before, after = (predictions(network, x)[model, lanes] for network in (old, new))
     np.testing.assert_allclose(after - before, 1e-6 * (reward[0] - before), rtol=1e-4)
 
     for table, changed in zip(old, new, strict=True):
         slope = np.empty_like(table)  # of the prediction, by a small change of each weight
-        for place in np.ndindex(table.shape[:2]):
-            kept = table[place].copy()
-            table[place] += 1e-6
-            slope[place] = (predictions(old, x)[model, lanes] - before) / 1e-6
-            table[place] = kept
+        for entry in np.ndindex(table.shape[:2]):
+            weight = table[entry].copy()
+            table[entry] += 1e-6
+            slope[entry] = (predictions(old, x)[model, lanes] - before) / 1e-6
+            table[entry] = weight
         share = 1e-6 * (reward[0] - before) / sum_of_squares(old, x, model, lanes)
         np.testing.assert_allclose(changed - table, share * slope, atol=1e-13)
 

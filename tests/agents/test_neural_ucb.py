@@ -21,12 +21,12 @@ def squared_gradient(inner, outer, x, model):
     tables = inner.copy(), outer.copy()
     squares = tuple(np.empty_like(table) for table in tables)
     for table, square in zip(tables, squares, strict=True):
-        for place in np.ndindex(table.shape):
+        for entry in np.ndindex(table.shape):
             ends = []
             for change in (1e-5, -2e-5, 1e-5):  # there, to the other side, and back
-                table[place] += change
+                table[entry] += change
                 ends.append(predict(*tables, x, model))
-            square[place] = ((ends[0] - ends[1]) / 2e-5) ** 2
+            square[entry] = ((ends[0] - ends[1]) / 2e-5) ** 2
     return squares
 
 
@@ -36,6 +36,7 @@ def test_its_scores_are_those_of_a_slow_loop(name, shared):
     size, n_arms = 3, 4
     problem = environment("linear", n_arms=n_arms, n_features=2, shared=shared).build(Streams(0, size)).problem
     player = agent(name, scale=SCALE, ridge=RIDGE, units=UNITS).build(problem, Streams(1, size))
+    constant = player.trained.with_constant(np.zeros((2, 1, size)))[-1, 0, 0]
     source, draws = Streams(2, size), Streams(1, size).agent
     models, seen = n_arms if shared else 1, []
     z = [(np.full((UNITS, 3), RIDGE), np.full((UNITS, models), RIDGE)) for _ in range(size)]
@@ -50,7 +51,7 @@ def test_its_scores_are_those_of_a_slow_loop(name, shared):
         for b in range(size):
             scores, squares = [], []
             for arm in range(n_arms):
-                x = np.append(context[:, b] if shared else context[:, arm, b], player.trained._one)
+                x = np.append(context[:, b] if shared else context[:, arm, b], constant)
                 square = squared_gradient(*before[b], x, arm if shared else 0)
                 width = np.sqrt(RIDGE * sum((s / table).sum() for s, table in zip(square, z[b], strict=True)) / UNITS)
                 mean = unit[b] * predict(*before[b], x, arm if shared else 0)
@@ -62,7 +63,7 @@ def test_its_scores_are_those_of_a_slow_loop(name, shared):
         reward = 3.0 * source.reward.normal(t)
         player.update(t, action, Feedback(reward, reward))
         x = context if shared else context[:, action, range(size)]
-        seen.append((np.vstack([x, np.full(size, player.trained._one)]), action if shared else 0 * action, reward))
+        seen.append((np.vstack([x, np.full(size, constant)]), action if shared else 0 * action, reward))
         if t in (20, 40):
             for b in range(size):
                 assert_regressed(player.trained, seen, b)

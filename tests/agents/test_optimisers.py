@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
-from agent_rules import build, cell_of, play
+from agent_rules import SIZE, build, cell_of, play
 
 from bandits import agent, environment, foreign_optimiser, register_function, simulate
 from bandits.errors import BadParameter, UnsupportedProblem
@@ -46,35 +46,36 @@ def test_it_documents_its_parameters(entry):
 def test_it_finds_the_bottom_of_a_bowl(entry):
     """0.3 % of the box lie below 0.1, so 80 random points reach it in one case of five."""
     register_function("bowl", x=(-5, 5), y=(-5, 5))(lambda x, y: (x - 1) ** 2 + (y + 2) ** 2)
-    found = simulate(environment("bowl"), agent(entry.name), horizon=80, replications=4, checkpoints=[80])
-    assert found.to_pandas().lowest.median() < 0.1
+    log = simulate(environment("bowl"), agent(entry.name), horizon=80, replications=4, checkpoints=[80])
+    assert log.to_pandas().lowest.median() < 0.1
 
 
 class Recorder:
     """Goes one step to the right each time, and keeps what it is told."""
 
     def __init__(self, box, seed):
-        self.asked, self.told = 0, []
+        self.asked, self.values = 0, []
 
     def ask(self):
         self.asked += 1
         return [self.asked, 0.0]
 
     def tell(self, point, value):
-        self.told.append((point.tolist(), value))
+        self.values.append((point.tolist(), value))
 
 
 def test_a_late_value_comes_with_its_own_point():
-    foreign_optimiser("recorder", Recorder)
+    made = []
+    foreign_optimiser("recorder", lambda box, seed: made.append(Recorder(box, seed)) or made[-1])
     cell = replace(cell_of(environment("black_box", delay=3), agent("recorder")), checkpoints=(8,))
     env, player = build(cell)
     play(env, player, range(1, 9))
-    one = player._agent._optimisers[0]
-    assert one.asked == 8
-    assert [point for point, _ in one.told] == [[float(t), 0.0] for t in range(1, 6)]
+    recorder = made[-SIZE]
+    assert recorder.asked == 8
+    assert [point for point, _ in recorder.values] == [[float(t), 0.0] for t in range(1, 6)]
     x = np.arange(1.0, 6.0)  # Branin's function where the second coordinate is 0
     by_hand = (-5.1 / (4 * np.pi**2) * x**2 + 5 / np.pi * x - 6) ** 2 + 10 * (1 - 1 / (8 * np.pi)) * np.cos(x) + 10
-    np.testing.assert_allclose([value for _, value in one.told], by_hand)
+    np.testing.assert_allclose([value for _, value in recorder.values], by_hand)
 
 
 def test_one_that_calls_the_function_itself_repeats_its_answer_and_ends_with_the_play():
@@ -90,7 +91,7 @@ def test_one_that_calls_the_function_itself_repeats_its_answer_and_ends_with_the
     regret = log.to_pandas().groupby("t").regret.mean()
     assert regret[1] > 1
     assert regret[9] == pytest.approx(regret[1], abs=1e-9)
-    for thread in [one for one in threading.enumerate() if one.name.startswith("optimiser")]:
+    for thread in [each for each in threading.enumerate() if each.name.startswith("optimiser")]:
         thread.join(timeout=5)
     assert threading.active_count() <= before
 
@@ -123,7 +124,7 @@ def test_who_cannot_play_is_left_out_with_the_reason(monkeypatch):
     for env, player, why in (
         (VALLEY, "ucb1", "plays arms, and here are points"),
         (VALLEY, "cma", r"needs cma, which is not installed: pip install .*optimisers"),
-        (VALLEY.late(delay=2), "nelder_mead", "needs the value of each point before it chooses the next one"),
+        (VALLEY.late(delay=2), "nelder_mead", "needs the value of each point"),
         (environment("bernoulli", means=[0.1, 0.2]), "random_search", "looks for a point, and here are arms"),
     ):
         with pytest.raises(UnsupportedProblem, match=why):

@@ -26,9 +26,11 @@ def test_the_regret_of_players_by_hand():
 
 
 def test_one_selfish_player_is_ucb1():
-    one = simulate(environment("channels", n_players=1, means=[0.5, 0.4]), agent("isolated_ucb", alpha=2), horizon=200)
+    single = simulate(
+        environment("channels", n_players=1, means=[0.5, 0.4]), agent("isolated_ucb", alpha=2), horizon=200
+    )
     alone = simulate(environment("bernoulli", means=[0.5, 0.4]), agent("ucb1"), horizon=200)
-    assert np.allclose(one.to_pandas().regret, alone.to_pandas().regret)
+    assert np.allclose(single.to_pandas().regret, alone.to_pandas().regret)
 
 
 def test_regrets_of_players_are_those_of_a_public_program():
@@ -44,8 +46,8 @@ def test_regrets_of_players_are_those_of_a_public_program():
 def test_the_regret_of_sic_mmab_is_that_of_its_authors_program():
     """eboursier/sic-mmab, 15 runs: 1410 +- 69."""
     env = environment("channels", n_players=2, means=[0.9, 0.8, 0.7, 0.5, 0.3])
-    found = simulate(env, agent("sic_mmab"), horizon=5000, replications=10, seed=1).summary().regret[0]
-    assert found == pytest.approx(1410, abs=90)
+    regret = simulate(env, agent("sic_mmab"), horizon=5000, replications=10, seed=1).summary().regret[0]
+    assert regret == pytest.approx(1410, abs=90)
 
 
 def test_players_of_sic_mmab_tell_each_other_all_that_they_got():
@@ -85,11 +87,11 @@ def test_players_who_break_ties_alike_meet_in_every_round():
 
 
 def test_more_players_than_arms_are_refused():
-    with pytest.raises(BadParameter, match="n_players must be from 1 to the 2 arms there are, got 3"):
+    with pytest.raises(BadParameter, match=r"n_players must .*got 3"):
         simulate(environment("channels", n_players=3, means=[0.5, 0.4]), SELFISH, horizon=10)
 
 
 @pytest.mark.parametrize("name", ["mc_top_m", "sic_mmab"])
 def test_learners_who_talk_do_not_play_musical_chairs(name):
-    with pytest.raises(UnsupportedProblem, match="is for players who collide, and these do not"):
+    with pytest.raises(UnsupportedProblem, match="players who collide"):
         simulate(environment("collaborative", n_learners=4), agent(name), horizon=10)

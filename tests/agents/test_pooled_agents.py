@@ -1,4 +1,4 @@
-"""Agents for side observations: against their formulas on recorded plays, closed forms and published simulations."""
+"""Agents for side observations: against their formulas on recorded plays, closed forms and reference simulations."""
 
 from __future__ import annotations
 
@@ -132,13 +132,13 @@ def test_a_gaussian_problem_is_one_where_every_arm_sees_only_itself(name):
     matrix = np.where(np.eye(3) == 1, sd, INF)
     env = environment("gaussian_side_observations", means=means, sigma=matrix).build(Streams(2, 8))
     shown = agent(name).build(env.problem, Streams(2, 8))
-    told = agent(name).build(Problem(n_arms=3, noise_sd=np.array(sd)), Streams(2, 8))
+    plain = agent(name).build(Problem(n_arms=3, noise_sd=np.array(sd)), Streams(2, 8))
     for t in range(1, 200):
         action = shown.act(t).copy()
-        assert (told.act(t) == action).all()
+        assert (plain.act(t) == action).all()
         feedback = env.step(t, action)
         shown.update(t, action, feedback)
-        told.update(t, action, Feedback(feedback.reward, feedback.regret))
+        plain.update(t, action, Feedback(feedback.reward, feedback.regret))
 
 
 def test_pooled_thompson_plays_each_arm_with_its_posterior_probability():
@@ -154,18 +154,18 @@ def test_pooled_thompson_plays_each_arm_with_its_posterior_probability():
     assert abs(player.act(3).mean() - p) < 4 * math.sqrt(p * (1 - p) / size)
 
 
-# --- closed forms and published numbers
+# --- closed forms and reference numbers
 
 
-@pytest.mark.parametrize(("gap", "published"), [(0.5, 2.13962323), (1.0, 1.30802998)])
-def test_greedy_under_full_feedback_pays_the_closed_form(gap, published):
-    """Specification, 1.5: with a random first arm, gap / 2 + gap * sum of Phi(-gap sqrt(n / 2)).
+@pytest.mark.parametrize(("gap", "reference"), [(0.5, 2.13962323), (1.0, 1.30802998)])
+def test_greedy_under_full_feedback_pays_the_closed_form(gap, reference):
+    """With a random first arm, gap / 2 + gap * sum of Phi(-gap sqrt(n / 2)).
 
     Of that sum a millionth is left after round 200.
     """
     n = np.arange(1, 3000)
     exact = gap / 2 + gap * stats.norm.cdf(-gap * np.sqrt(n / 2)).sum()
-    assert exact == pytest.approx(published, abs=1e-8)
+    assert exact == pytest.approx(reference, abs=1e-8)
     regrets = []
     for means in ([gap, 0.0], [0.0, gap]):  # the first arm played is the best one, and the worst one
         world = environment("gaussian_side_observations", means=means, graph="full")
@@ -177,9 +177,9 @@ def test_greedy_under_full_feedback_pays_the_closed_form(gap, published):
     assert error < 0.03 * exact, "vacuous: the standard error must be small beside the regret"
 
 
-# Mean regret at T = 1e5 and its standard error over 200 replications: specification, 1.6. Each rule on the instances
+# Mean regret at T = 1e5 and its standard error over 200 replications. Each rule on the instances
 # that ask most of it; what it plays on the others follows from its formula, which is tried above.
-PUBLISHED = {
+REFERENCE = {
     ("E5", "pooled_ucb"): (174.0, 3.5),
     ("E10", "pooled_ucb"): (91.3, 2.3),
     ("E3", "pooled_thompson"): (55.1, 1.3),
@@ -189,9 +189,9 @@ PUBLISHED = {
 }
 
 
-@pytest.mark.parametrize(("instance", "name"), PUBLISHED, ids=str)
-def test_mean_regret_is_the_published_one(instance, name):
-    mean, error = PUBLISHED[instance, name]
+@pytest.mark.parametrize(("instance", "name"), REFERENCE, ids=str)
+def test_mean_regret_is_the_reference_one(instance, name):
+    mean, error = REFERENCE[instance, name]
     log = simulate(INSTANCES[instance], agent(name), horizon=100_000, replications=80, checkpoints=1)
     regret = log.to_pandas()["regret"]
     assert abs(regret.mean() - mean) < 4 * math.hypot(error, regret.std() / math.sqrt(80))
@@ -199,7 +199,7 @@ def test_mean_regret_is_the_published_one(instance, name):
 
 @pytest.mark.parametrize(("name", "mean", "error"), [("pooled_ucb", 8.1, 0.9), ("pooled_thompson", 13.6, 0.7)])
 def test_under_full_feedback_regret_stops_growing(name, mean, error):
-    """Specification, 1.6, E2: the published mean at T = 1e5, and no growth after round 1000."""
+    """E2: the reference mean at T = 1e5, and no growth after round 1000."""
     log = simulate(INSTANCES["E2"], agent(name), horizon=5000, replications=400, checkpoints=[1000, 5000]).to_pandas()
     early, late = (log[log.t == t]["regret"].to_numpy() for t in (1000, 5000))
     assert abs(late.mean() - mean) < 4 * math.hypot(error, late.std(ddof=1) / math.sqrt(400))

@@ -14,7 +14,7 @@ B = 2_000
 
 
 def test_the_best_policy_of_the_river_is_worth_what_it_earns():
-    transitions, rewards = (np.array(one) for one in river(4))
+    transitions, rewards = (np.array(table) for table in river(4))
     assert best_values(transitions, rewards, 8)[0, 0].max() == pytest.approx(1.104648, abs=5e-7)
 
 
@@ -26,9 +26,9 @@ def test_the_better_episode_wins_as_often_as_the_logistic_model_says():
         env.observe(t)
         assert env.step(t, np.full(B, 1)).regret == pytest.approx(0.3)  # of the first traveller
     env.observe(3)
-    answers = env.step(3, np.arange(B) % 2)
-    assert set(answers.reward[::2]) == {0.5}
-    assert answers.reward[1::2].mean() == pytest.approx(1 / (1 + np.exp(3)), abs=0.02)
+    votes = env.step(3, np.arange(B) % 2)
+    assert set(votes.reward[::2]) == {0.5}
+    assert votes.reward[1::2].mean() == pytest.approx(1 / (1 + np.exp(3)), abs=0.02)
     assert env.log(3)["asked"].sum() == B / 2
 
 

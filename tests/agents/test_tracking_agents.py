@@ -1,4 +1,4 @@
-"""Agents that explore as the lower bound says: against their rules on recorded plays, and published simulations."""
+"""Agents that explore as the lower bound says: against their rules on recorded plays, and reference simulations."""
 
 from __future__ import annotations
 
@@ -185,7 +185,7 @@ def test_lp_thompson_at_the_two_ends(instance, same_as):
     assert logs[0].equals(logs[1])
 
 
-# Of E12, which is played on to T = 3e4 for a test below: published mean and standard error at 1e4.
+# Of E12, which is played on to T = 3e4 for a test below: reference mean and standard error at 1e4.
 HEADLINE = {"lp_tracking": (975, 30), "pooled_thompson": (934, 27), "pooled_ucb": (1288, 19)}
 LONG = {("E5", "lp_tracking"): 100_000} | {("E12", name): 30_000 for name in HEADLINE}
 REPLICATIONS = {"E10": 200, "E12": 40}
@@ -225,11 +225,11 @@ def test_lp_thompson_is_at_most_a_tenth_above_the_better_of_its_parents(instance
         assert mean < 2 * error
 
 
-# --- published simulations: the project's specification, 1.6; mean and standard error at T = 1e5
+# --- reference simulations: mean and standard error at T = 1e5
 # A run of 1e5 rounds takes seconds, so each rule is played that long where it has most to do.
 
-PUBLISHED = {"E2": (6.99, 0.53), "E5": (203.1, 2.9)}  # of lp_tracking
-PUBLISHED_ALONE = {  # no other test plays these
+REFERENCE = {"E2": (6.99, 0.53), "E5": (203.1, 2.9)}  # of lp_tracking
+REFERENCE_ALONE = {  # no other test plays these
     ("lp_tracking", "E10"): (102.5, 1.8),
     ("lp_tracking c=3", "E3"): (113.6, 1.7),
     ("ossb", "E3"): (91.9, 3.4),
@@ -246,28 +246,28 @@ EARLIER = {
 }
 
 
-@pytest.mark.parametrize("instance", PUBLISHED)
-def test_lp_tracking_has_the_published_regret(instance):
+@pytest.mark.parametrize("instance", REFERENCE)
+def test_lp_tracking_has_the_reference_regret(instance):
     """Under full feedback (E2) it no longer grows after round 1000, so that a shorter run will do."""
-    published, its_error = PUBLISHED[instance]
+    reference, its_error = REFERENCE[instance]
     log = played(instance, "lp_tracking")
     mean, error = mean_and_error(at(log, log.t.max()))
-    assert abs(mean - published) < 4 * math.hypot(error, its_error)
+    assert abs(mean - reference) < 4 * math.hypot(error, its_error)
 
 
 @pytest.mark.parametrize("instance", EARLIER)
-def test_lp_tracking_has_the_published_regret_on_the_way(instance):
-    for t, published in zip((10_000, 1000, 100), EARLIER[instance], strict=True):
+def test_lp_tracking_has_the_reference_regret_on_the_way(instance):
+    for t, reference in zip((10_000, 1000, 100), EARLIER[instance], strict=True):
         mean, error = mean_and_error(at(played(instance, "lp_tracking"), t))
-        assert abs(mean - published) < 4 * math.hypot(error, error), f"round {t}"
+        assert abs(mean - reference) < 4 * math.hypot(error, error), f"round {t}"
 
 
-@pytest.mark.parametrize(("rule", "instance"), PUBLISHED_ALONE)
-def test_every_rule_has_the_published_regret(rule, instance):
-    published, its_error = PUBLISHED_ALONE[rule, instance]
+@pytest.mark.parametrize(("rule", "instance"), REFERENCE_ALONE)
+def test_every_rule_has_the_reference_regret(rule, instance):
+    reference, its_error = REFERENCE_ALONE[rule, instance]
     log = simulate(INSTANCES[instance], RULES[rule][0], horizon=100_000, replications=30, checkpoints=1).to_pandas()
     mean, error = mean_and_error(log["regret"].to_numpy())
-    assert abs(mean - published) < 4 * math.hypot(error, its_error)
+    assert abs(mean - reference) < 4 * math.hypot(error, its_error)
 
 
 def test_lp_tracking_grows_like_the_bound():
@@ -290,10 +290,10 @@ def test_lp_tracking_plays_as_often_as_the_bound_says():
 
 
 def test_a_worthless_side_observation_does_not_keep_lp_thompson_from_looking():
-    """The worse arm shows the better one through 30 times the noise; some replications never tried that one."""
+    """The worse arm shows the better one through 30 times the noise; that one must be tried all the same."""
     dim = environment("gaussian_side_observations", means=[0.0, 0.5], sigma=[[1.0, 30.0], [30.0, 1.0]])
     regret = simulate(dim, agent("lp_thompson"), horizon=3000, replications=200, checkpoints=1).to_pandas()["regret"]
-    assert regret.mean() < 40, "it was 190"
+    assert regret.mean() < 40
 
 
 def test_under_full_feedback_lp_tracking_stops_paying():
@@ -304,15 +304,15 @@ def test_under_full_feedback_lp_tracking_stops_paying():
 def test_a_best_arm_that_does_not_see_itself_costs_the_exact_constant():
     """E7b: C ln T is 122.8 at T = 1e4 and the linear program's value half of that, which nobody attains."""
     log = simulate(INSTANCES["E7b"], agent("lp_tracking"), horizon=10_000, replications=50, checkpoints=[1000, 10_000])
-    for t, published, its_error in ((1000, 93.1, 3.3), (10_000, 122.7, 3.8)):
+    for t, reference, its_error in ((1000, 93.1, 3.3), (10_000, 122.7, 3.8)):
         mean, error = mean_and_error(at(log.to_pandas(), t))
-        assert abs(mean - published) < 4 * math.hypot(error, its_error)
+        assert abs(mean - reference) < 4 * math.hypot(error, its_error)
     env = INSTANCES["E7b"].build(Streams(0, 2))
     assert mean - 4 * error > 1.5 * lower_bound(env.means, env.sigma).value * math.log(10_000)
 
 
 def test_tracking_the_program_wins_where_one_arm_shows_all():
-    """E12, the headline: level with Thompson sampling at T = 1e4, as published, and far below it soon after."""
+    """E12, the headline: level with Thompson sampling at T = 1e4, and far below it soon after."""
     late, growth = {}, {}
     for name, (mean, its_error) in HEADLINE.items():
         early, late[name] = (at(played("E12", name), t) for t in (10_000, 30_000))
@@ -328,7 +328,7 @@ def test_tracking_the_program_wins_where_one_arm_shows_all():
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "says"),
+    ("name", "parameters", "message"),
     [
         ("lp_tracking", {"c": -1.0}, "c must be at least 0"),
         ("lp_tracking", {"a": 0.6}, "a must lie in"),
@@ -341,8 +341,8 @@ def test_tracking_the_program_wins_where_one_arm_shows_all():
         ("lp_thompson", {"gap_floor": 1.0}, "gap_floor must lie in"),
     ],
 )
-def test_a_wrong_parameter_is_refused(name, parameters, says):
-    with pytest.raises(BadParameter, match=says):
+def test_a_wrong_parameter_is_refused(name, parameters, message):
+    with pytest.raises(BadParameter, match=message):
         agent(name, **parameters).build(Problem(n_arms=2, noise_sd=np.ones(2)), Streams(size=2))
 
 

@@ -33,7 +33,7 @@ COVERS = {
 
 @pytest.mark.parametrize("case", COVERS)
 def test_the_cover_has_the_known_sum_and_shows_every_arm(case):
-    """Specification, 1.4-5: 2 for C6, 5/3 for C5, 1 for a star, the number of cliques for disjoint cliques."""
+    """2 for C6, 5/3 for C5, 1 for a star, the number of cliques for disjoint cliques."""
     n_arms, parameters, total = COVERS[case]
     player = EpsilonGreedyLP(problem(n_arms, **parameters), Streams(size=2), d=0.1)
     assert player.cover_plays.sum() == pytest.approx(total, abs=1e-9)
@@ -89,8 +89,8 @@ WORLDS = {
 def test_ucb_lp_plays_what_a_slow_loop_plays(world, rule):
     horizon, size = 1500, 4
     env = WORLDS[world].build(Streams(8, size))
-    told = Problem(n_arms=env.problem.n_arms, observation_sd=env.problem.observation_sd, horizon=horizon)
-    player = UCBLP(told, Streams(8, size), cover_while=rule)
+    problem = Problem(n_arms=env.problem.n_arms, observation_sd=env.problem.observation_sd, horizon=horizon)
+    player = UCBLP(problem, Streams(8, size), cover_while=rule)
     slow = [slow_ucb_lp(horizon, env.sigma, player.cover_plays, rule == "gaps") for _ in range(size)]
     due = [next(loop) for loop in slow]
     for t in range(1, horizon):
@@ -147,7 +147,7 @@ def test_epsilon_greedy_lp_refuses_constants_that_are_not_positive(name, paramet
 
 @pytest.mark.parametrize("name", ["ucb_lp", "ucb_n"])
 def test_a_scale_that_is_no_noise_level_is_refused(name):
-    with pytest.raises(BadParameter, match="scale must .*, got"):
+    with pytest.raises(BadParameter, match=r"scale must .*, got"):
         agent(name, scale=-1.0).build(problem(2, 10, graph="full"), Streams(size=2))
 
 
