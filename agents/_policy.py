@@ -49,8 +49,7 @@ class ScorePolicy(Family):
     """
 
     def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
-        self._problem, self._stream = problem, streams.agent
-        self._tie = streams.ties if tie == "random" else None
+        self._problem, self._tie = problem, streams.ties if tie == "random" else None
         self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
 
     def largest(self, t: int, scores: FloatArray) -> IntArray:

@@ -23,7 +23,7 @@ __all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_wei
 @kernel
 def least_loss(loss_sum: FloatArray) -> FloatArray:
     """The smallest of each lane: (K, B) to (B,)."""
-    least = loss_sum[0].copy()
+    least: FloatArray = loss_sum[0].copy()
     for k in range(1, loss_sum.shape[0]):
         for b in range(least.size):
             least[b] = loss_sum[k, b] if loss_sum[k, b] < least[b] else least[b]

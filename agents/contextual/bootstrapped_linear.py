@@ -82,6 +82,7 @@ class BootstrappedLinear(LinearPolicy):
         self.models.theta[:] = prior_sd * streams.agent.normals(0, d * n).reshape(d, n, streams.size)
         self.models.moment[:] = self.models.ridge * self.models.theta
         self._thresholds = POISSON if weights == "poisson" else DOUBLE_OR_NOTHING
+        self._stream = streams.agent
         self._theta = np.empty((self._per_replicate, d, streams.size))
         self._round, self._turn = 0, 0  # rewards that arrive in one round have turns
 

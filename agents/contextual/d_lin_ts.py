@@ -58,6 +58,7 @@ class DLinTS(LinearPolicy):
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
         self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
+        self._stream = streams.agent
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the mean of every arm under the sample."""

@@ -57,6 +57,7 @@ class EpsilonGreedyLinear(LinearPolicy):
         check_positive("c", c)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
         self._fixed, self._decay, self._c = epsilon, decay, c
+        self._stream = streams.agent
 
     def epsilon(self, t: int) -> float:
         """Probability to explore in round t."""

@@ -71,6 +71,7 @@ class LinTS(LinearPolicy):
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
         self.inflate, self.delta = inflate, delta
+        self._stream = streams.agent
 
     def v(self, t: int) -> float | FloatArray:
         """Standard deviation of the sample, in units of V^(-1/2): one or (B,)."""

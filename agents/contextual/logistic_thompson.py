@@ -92,6 +92,7 @@ class LogisticThompson(LinearPolicy):
         if problem.reward_range != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1], got others: play lin_ts")
         self.v = v
+        self._stream = streams.agent
         self._predictions = np.empty_like(self._scores)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:

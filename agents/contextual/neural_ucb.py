@@ -128,6 +128,7 @@ class NeuralUCB(NeuralPolicy):
         if noise.learnt:
             self.noise = noise
         self.variance = Network(*(full(table.shape, 1.0 / units) for table in self.trained.network))
+        self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(features_of_arms(context))

@@ -81,7 +81,7 @@ class OFUL(LinearPolicy):
     def beta(self, t: int) -> float | FloatArray:
         """Radius of the ellipsoid in round t, one number or (B,)."""
         if self._feature_norm is None:
-            log_det = sum(self.models.log_det)  # model by model: NumPy's order depends on the shape
+            log_det: FloatArray = sum(self.models.log_det)  # in order: that of NumPy's sum depends on the shape
             return self.scale * np.sqrt(log_det + 2.0 * self._log_failure) + self._offset
         growth = log(1.0 + (t - 1) * self._feature_norm**2 / self.models.ridge)
         return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset

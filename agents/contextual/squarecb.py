@@ -95,6 +95,7 @@ class SquareCB(LinearPolicy):
         noise = NoiseLevel(problem, scale, streams.size) if gamma is None and regression_regret is None else None
         super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, noise=noise)
         self._probabilities = np.empty_like(self._scores)
+        self._stream = streams.agent
         if gamma is None:  # where the noise level is learnt, this is for level 1
             gamma = self._theory(problem, regression_regret, delta, 1.0 if self.noise else scale)
         self.gamma = gamma

@@ -65,6 +65,7 @@ class EpsilonGreedyLP(PooledPolicy):
         total = float(plays.sum())
         self.cover_plays, self._slope = plays, c * total / (d * d)
         self._cumulative = np.cumsum(plays) / total if total > 0 else np.ones(self.n_arms)
+        self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
         action = self.largest(t, self.mean)

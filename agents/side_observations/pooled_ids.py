@@ -33,6 +33,7 @@ class PooledIDS(PooledPolicy):
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
         self._normal = np.zeros((2, *self.mean.shape))  # no parameters of Beta posteriors
+        self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
         directed(self.mean, self.width, self._normal, self.side.precision, self._stream.uniform(t), self._action)

@@ -66,7 +66,7 @@ class DiscountedThompson(ScorePolicy):
         need_unit_interval(problem)
         self.gamma = discount_factor(problem, changes, gamma)
         super().__init__(problem, streams)
-        self.a, self.b = a, b
+        self.a, self.b, self._stream = a, b, streams.agent
         self.reward_sum, self.pulls = zeros((problem.n_arms, streams.size)), zeros((problem.n_arms, streams.size))
         self.rounds, self.latest = zeros(streams.size), zeros(streams.size, np.int64)
 

@@ -276,6 +276,7 @@ class GPThompson(SmoothPolicy):
         super().__init__(
             problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale
         )
+        self._stream = streams.agent
 
     def score(self, t: int, out: FloatArray) -> None:
         """Add a draw of the posterior's deviation from its mean."""

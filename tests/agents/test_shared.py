@@ -5,8 +5,10 @@ from __future__ import annotations
 import inspect
 import math
 
+import numpy as np
 import pytest
 
+from bandits import Context, Policy, Problem, agent
 from bandits.agents import LinUCB
 from bandits.agents._checks import check_at_least, check_positive, check_within
 
@@ -50,3 +52,10 @@ def test_a_subclass_explains_the_parameters_that_it_takes_and_its_own_words_come
     assert (description, attributes) == ("My agent.", "Attributes:\n    mine: Something.")
     assert args.startswith("Args:\n    alpha: In my words,\n        on two lines.\n    ridge: Lambda")
     assert "delta:" not in args
+
+
+@pytest.mark.parametrize(("name", "exact"), [("oful", True), ("pooled_ucb", True), ("gp_ucb", True), ("lin_ts", False)])
+def test_probabilities_are_exact_for_the_agents_of_a_family_that_draw_nothing(name, exact):
+    context = Context(n_features=2, per_arm=False)
+    problem = Problem(n_arms=2, noise_sd=np.ones(2), reward_range=(0.0, 1.0), context=context)
+    assert Policy(agent(name), problem).exact == exact
