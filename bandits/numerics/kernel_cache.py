@@ -1,9 +1,12 @@
 """Machine code kept on disk, under a key of everything that it was made from.
 
 numba's own cache looks at the file of a kernel only: after an edit of a function that the kernel calls from another
-file, old machine code would answer for new source. Here the key covers the bytecode of every function that a kernel
-reaches, at any depth and in any file, and the values of the globals that they use. What is read back is checked
-against its hash. A cache that is full, damaged or not writable costs time and nothing else.
+file, old machine code would run for new source. A folder named by a digest of the package would mend that for our
+files, but not for plug-ins, notebooks and formulas, and every edit would compile everything again.
+
+Here the key covers the bytecode of every function that a kernel reaches, at any depth and in any file, and the values
+of the globals that they use. What is read back is checked against its hash. A cache that is full, damaged or not
+writable costs time and nothing else.
 """
 
 from __future__ import annotations

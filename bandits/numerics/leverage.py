@@ -126,9 +126,9 @@ def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
     Returns:
         The items, (count,).
     """
-    found: dict[int, None] = {}
+    drawn: dict[int, None] = {}
     turn = 0
-    while len(found) < count:
+    while len(drawn) < count:
         left = features.copy()
         for _ in range(features.shape[1]):
             squares = (left**2).sum(axis=1)
@@ -137,5 +137,5 @@ def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
             item = int(np.searchsorted(total, luck * total[-1], side="right"))
             direction = left[item] / np.sqrt(squares[item])
             left -= (left * direction).sum(axis=1)[:, None] * direction
-            found[item], turn = None, turn + 1
-    return np.array([*found][:count], dtype=np.int64)
+            drawn[item], turn = None, turn + 1
+    return np.array([*drawn][:count], dtype=np.int64)

@@ -24,10 +24,10 @@ def nearest(points: FloatArray, count: int) -> IntArray:
     from scipy.spatial.distance import cdist
 
     n = len(points)
-    found = np.empty((n, min(count, n - 1)), dtype=np.int64)
+    closest = np.empty((n, min(count, n - 1)), dtype=np.int64)
     for start in range(0, n, _ROWS):
         rows = np.arange(start, min(start + _ROWS, n))
         squares = cdist(points[rows], points, "sqeuclidean")
         squares[np.arange(rows.size), rows] = np.inf
-        found[rows] = np.argsort(squares, axis=1, kind="stable")[:, : found.shape[1]]
-    return found
+        closest[rows] = np.argsort(squares, axis=1, kind="stable")[:, : closest.shape[1]]
+    return closest

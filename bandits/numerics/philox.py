@@ -216,15 +216,15 @@ def nth_of_all(key: Key, lane: Word, n: Word, size: Word) -> Word:
     bits = 1
     while (1 << (2 * bits)) < size:
         bits += 1
-    low, found = (1 << bits) - 1, n
+    low, image = (1 << bits) - 1, n
     while True:
-        left, right = found >> bits, found & low
+        left, right = image >> bits, image & low
         for i in range(4):
             word, _ = block(key, lane, right, i, ORDER, 0)
             left, right = right, left ^ int64(word & uint64(low))
-        found = (left << bits) | right
-        if found < size:
-            return found
+        image = (left << bits) | right
+        if image < size:
+            return image
 
 
 @inline

@@ -65,7 +65,7 @@ class Arrivals:
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
-        """Put the numbers of a file in the place of its name."""
+        """Replace the name of a file by its numbers."""
         delay = given.get("delay")
         if not isinstance(delay, str) or not delay.lower().endswith(ENDINGS):
             return dict(given)
@@ -127,6 +127,10 @@ class Arrivals:
         if self.window is not None and latest > self.window:
             return None
         return (1.0 - self.missing) * (1.0 - never) or None
+
+    def end_of_batch(self, t: int) -> int:
+        """The round in which an agent gets what has arrived in round t."""
+        return -(-t // self.batch_every) * self.batch_every
 
     def delays(self, t: int, reward: FloatArray, stream: Any) -> tuple[FloatArray, FloatArray]:
         """Rounds until the rewards of round t arrive, infinity for never, and what arrives: both (B,).

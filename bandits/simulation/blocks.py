@@ -69,14 +69,14 @@ class Blocks:
 
     def log(self) -> dict[str, Any]:
         """The columns of the blocks, each of shape (..., M): ``name``, ``name_sd`` and ``name_quantile``."""
-        found = {}
+        columns = {}
         for name, (shape, total, squares, kept) in self._sums.items():
-            found[name] = (kept[:, :, 0] + total / self._size).reshape(*shape, -1)
+            columns[name] = (kept[:, :, 0] + total / self._size).reshape(*shape, -1)
             if len(shape) == len(self._sums["reward"][0]):
                 variance = np.maximum(squares - total**2 / self._size, 0.0) / self._size
-                found[f"{name}_sd"] = np.sqrt(variance).reshape(*shape, -1)
-                found[f"{name}_quantile"] = self._quantiles(kept).reshape(*shape, -1)
-        return found
+                columns[f"{name}_sd"] = np.sqrt(variance).reshape(*shape, -1)
+                columns[f"{name}_quantile"] = self._quantiles(kept).reshape(*shape, -1)
+        return columns
 
     def _quantiles(self, kept: FloatArray) -> FloatArray:
         share = (self._begun + np.arange(self._blocks) + 0.5) * _GOLDEN % 1.0

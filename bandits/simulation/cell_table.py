@@ -12,6 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from ..errors import BadParameter, with_place
+from ..numerics.streams import Streams
 from ..protocol import Bound, Traits, method
 from ..registry import lookup
 from .cell import Cell
@@ -22,73 +23,76 @@ __all__ = ["describe"]
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
     """Rows of cells.parquet and its schema; the bound is taken from a built environment."""
-    from ..numerics.streams import Streams  # here, so that reading a run loads no compiler
-
     environments = _labels([cell.environment for cell in cells])
     agents = _labels([cell.agent for cell in cells])
-    rows = []
-    for cell, environment, agent in zip(cells, environments, agents, strict=True):
-        env = cell.build_environment(Streams(cell.seed, 2))
-        traits = Traits.of(env)
-        if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
-            raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Leave out --log summary")
-        try:
-            bound = find() if (find := method(env, "bound")) else None
-        except Exception as error:
-            raise BadParameter(f"environment {environment}: bound() raised {with_place(error)}") from error
-        if not isinstance(bound, Bound | None):
-            raise BadParameter(f"environment {environment}: bound() must return a Bound or None, got {bound!r}")
-        if bound and bound.allocation is not None and np.shape(bound.allocation) != (env.problem.n_arms,):
-            raise BadParameter(
-                f"environment {environment}: the bound's allocation has shape {np.shape(bound.allocation)}, "
-                f"expected ({env.problem.n_arms},): plays per ln t of each arm"
-            )
-        if bound is not None and bound.constants.ndim > 1:
-            bound = None  # every replication has an instance, and so a bound, of its own
-        share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
-        if method(lookup("agent", cell.agent.name).target, "answer"):
-            bound = None  # an agent that stops loses nothing more
-        bound = None if bound is None or share is None else _where_rewards_are_lost(bound, share)
-        rows.append(
-            {
-                "cell": cell.key,
-                "environment": environment,
-                "agent": agent,
-                "environment_name": cell.environment.name,
-                "environment_parameters": json.dumps(cell.environment.declared),
-                "agent_name": cell.agent.name,
-                "agent_parameters": json.dumps(cell.agent.declared),
-                "n_arms": env.problem.n_arms,
-                "horizon": cell.horizon,
-                "replications": cell.replications,
-                "seed": str(cell.seed),
-                "bound_name": bound.name if bound else None,
-                "bound_constants": bound.constants.tolist() if bound else None,
-                "bound_starts": list(bound.starts) if bound else None,
-                "more_bounds": json.dumps(
-                    [_written_bound(_where_rewards_are_lost(more, share)) for more in more_bounds()]
-                )
-                if (more_bounds := method(env, "more_bounds")) and bound is not None and share is not None
-                else None,
-                "n_learners": env.problem.n_learners,
-                "learners": env.problem.n_learners if "learners" in cell.extras else None,
-                "shares_outside_network": None
-                if env.problem.n_learners is None
-                else lookup("agent", cell.agent.name).abilities.shares_outside_network,
-                "bound_allocation": None if bound is None or bound.allocation is None else list(bound.allocation),
-                "checkpoints": list(cell.checkpoints),
-                "block": cell.block if cell.block > 1 else None,
-                "fewest_samples": _fewest_samples(cell, env, share),
-                "regret_unknown": traits.regret_unknown or None,
-                "note": traits.note,
-            }
+    return [_row(*labelled) for labelled in zip(cells, environments, agents, strict=True)], _CELLS
+
+
+def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]:
+    environment = cell.build_environment(Streams(cell.seed, 2))
+    traits, n_learners = Traits.of(environment), environment.problem.n_learners
+    if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
+        raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Leave out --log summary")
+    share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
+    bounds = _bounds(cell, environment, environment_label, share)
+    bound = bounds[0] if bounds else None
+    shares_outside_network = lookup("agent", cell.agent.name).abilities.shares_outside_network
+    has_more = bound is not None and method(environment, "more_bounds")
+    return {
+        "cell": cell.key,
+        "environment": environment_label,
+        "agent": agent_label,
+        "environment_name": cell.environment.name,
+        "environment_parameters": json.dumps(cell.environment.declared),
+        "agent_name": cell.agent.name,
+        "agent_parameters": json.dumps(cell.agent.declared),
+        "n_arms": environment.problem.n_arms,
+        "horizon": cell.horizon,
+        "replications": cell.replications,
+        "seed": str(cell.seed),
+        "bound_name": bound.name if bound else None,
+        "bound_constants": bound.constants.tolist() if bound else None,
+        "bound_starts": list(bound.starts) if bound else None,
+        "more_bounds": json.dumps([_written_bound(more) for more in bounds[1:]]) if has_more else None,
+        "n_learners": n_learners,
+        "learners": n_learners if "learners" in cell.extras else None,
+        "shares_outside_network": None if n_learners is None else shares_outside_network,
+        "bound_allocation": None if bound is None or bound.allocation is None else list(bound.allocation),
+        "checkpoints": list(cell.checkpoints),
+        "block": cell.block if cell.block > 1 else None,
+        "fewest_samples": _fewest_samples(cell, environment, share),
+        "regret_unknown": traits.regret_unknown or None,
+        "note": traits.note,
+    }
+
+
+def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> list[Bound]:
+    """The lower bounds of a cell, the main one first, if agents get this share of the rewards."""
+    try:
+        bound = find() if (find := method(environment, "bound")) else None
+    except Exception as error:
+        raise BadParameter(f"environment {label}: bound() raised {with_place(error)}") from error
+    if not isinstance(bound, Bound | None):
+        raise BadParameter(f"environment {label}: bound() must return a Bound or None, got {bound!r}")
+    if bound and bound.allocation is not None and np.shape(bound.allocation) != (environment.problem.n_arms,):
+        raise BadParameter(
+            f"environment {label}: the bound's allocation has shape {np.shape(bound.allocation)}, "
+            f"expected ({environment.problem.n_arms},): plays per ln t of each arm"
         )
-    return rows, _CELLS
+    # none where every replication has an instance of its own, nor for an agent that stops and loses nothing more
+    if bound is None or share is None or bound.constants.ndim > 1 or _gives_answers(cell):
+        return []
+    more = more_bounds() if (more_bounds := method(environment, "more_bounds")) else []
+    return [_where_rewards_are_lost(each, share) for each in (bound, *more)]
+
+
+def _gives_answers(cell: Cell) -> bool:
+    return method(lookup("agent", cell.agent.name).target, "answer") is not None
 
 
 def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
     """Why means over replications would not do."""
-    if method(lookup("agent", cell.agent.name).target, "answer"):
+    if _gives_answers(cell):
         return "the answers of an agent have no mean"
     if "learners" in cell.extras:
         return "it logs each learner"
@@ -104,7 +108,7 @@ def _where_rewards_are_lost(bound: Bound, share: float) -> Bound:
 def _fewest_samples(cell: Cell, environment: Any, share: float | None) -> float | None:
     """Lower bound for an agent that names the best arm with an error of ``delta``, where the environment knows one."""
     delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
-    if delta is None or epsilon or share is None or not method(lookup("agent", cell.agent.name).target, "answer"):
+    if delta is None or epsilon or share is None or not _gives_answers(cell):
         return None
     fewest = find(delta) if (find := method(environment, "fewest_samples")) else None
     return None if fewest is None or fewest == math.inf else float(fewest / share)

@@ -174,7 +174,7 @@ class Experiment:
         return swept if len(rows[0]) == 1 else swept.replace(tied=[*swept.tied, rows])
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
-        """Put each agent or environment that the targets name in place of itself, once with the values of each row."""
+        """Replace each agent or environment that the targets name by a copy for each row of values."""
         names = {spec.name for spec in (*self.agents, *self.environments)}
         for target in rows[0]:
             name, dot, parameter = target.partition(".")
@@ -305,9 +305,9 @@ class Experiment:
 
         return [SimulationJob(cell, batch) for cell in cells]
 
-    def moved(self, **places: str) -> Experiment:
+    def moved(self, **paths: str) -> Experiment:
         """Raise an error: agents and environments use no pre-trained model, images or text."""
-        raise BadParameter(f"--{next(iter(places))} works only with neural runs")
+        raise BadParameter(f"--{next(iter(paths))} works only with neural runs")
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
@@ -327,9 +327,9 @@ class Experiment:
 
     def as_json(self) -> dict[str, Any]:
         """Return the complete declaration as plain data, for `from_json`."""
-        said = {name: written(value) for name in ("shuffle_arms", "tied") if (value := getattr(self, name))}
-        said |= {"block": self.block} if self.block > 1 else {}
-        return said | {
+        optional = {name: written(value) for name in ("shuffle_arms", "tied") if (value := getattr(self, name))}
+        optional |= {"block": self.block} if self.block > 1 else {}
+        return optional | {
             "name": self.name,
             "summary": self.summary,
             "environments": [spec.as_json() for spec in self.environments],

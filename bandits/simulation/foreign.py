@@ -67,8 +67,8 @@ class _ForeignAgent:
         if not again:
             return list(range(len(self._policies)))
         changed = np.zeros(len(self._policies)) if now is None else (now != last).reshape(-1, now.shape[-1]).any(axis=0)
-        found: list[int] = np.flatnonzero(changed).tolist()
-        return found
+        lanes: list[int] = np.flatnonzero(changed).tolist()
+        return lanes
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))

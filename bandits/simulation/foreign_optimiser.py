@@ -78,10 +78,10 @@ class OptimiserAgent:
         return self._arm
 
     def _inside(self, point: ArrayLike) -> FloatArray:
-        found = np.array(point, dtype=np.float64)
-        if found.shape != (len(self._box),) or not np.isfinite(found).all():
+        numbers = np.array(point, dtype=np.float64)
+        if numbers.shape != (len(self._box),) or not np.isfinite(numbers).all():
             raise ValueError(f"ask() returned {point!r}, expected {len(self._box)} finite numbers")
-        return np.clip(found, *self._box.T)
+        return np.clip(numbers, *self._box.T)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Tell all values."""
@@ -127,7 +127,7 @@ class _Ended(BaseException):
 def _search(
     search: Callable[[Function], ArrayLike], points: SimpleQueue[Any], values: SimpleQueue[float | None]
 ) -> None:
-    """Let an optimiser search; once it has finished, repeat its answer."""
+    """Let an optimiser search; once it has finished, repeat its best point."""
 
     def function(point: ArrayLike) -> float:
         points.put(np.array(point, dtype=np.float64))
@@ -137,9 +137,9 @@ def _search(
         return value
 
     try:
-        answer = search(function)
+        best = search(function)
         while True:
-            function(answer)
+            function(best)
     except _Ended:
         pass
     except Exception as error:

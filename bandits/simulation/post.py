@@ -1,4 +1,7 @@
-"""Rewards on their way to an agent: together, where a round's arrive in one later round, or each in its own time."""
+"""Rewards on their way to an agent: together, where a round's arrive in one later round, or each in its own time.
+
+`OneByOne` alone could do both. But it writes down every reward by itself, which more than doubles the time of a round.
+"""
 
 from __future__ import annotations
 
@@ -49,13 +52,13 @@ class Together:
     """Rewards of a round that arrive in the same later round in all replications, but for those that never arrive."""
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int) -> None:
-        self._delay, self._every, self._missing = arrivals.constant, arrivals.batch_every, arrivals.missing
+        self._delay, self._end_of_batch, self._missing = arrivals.constant, arrivals.end_of_batch, arrivals.missing
         self._stream, self._horizon = stream, horizon
         self._way: deque[tuple[int, Parcel]] = deque()
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
         """Send off the rewards of round t."""
-        due = -(-(t + self._delay) // self._every) * self._every
+        due = self._end_of_batch(t + self._delay)
         if due <= self._horizon:
             arrived = self._stream.uniform(t) >= self._missing if self._missing else None
             self._way.append((due, Parcel(action.copy(), reward.copy(), [note.copy() for note in notes], arrived)))

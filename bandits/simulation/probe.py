@@ -115,8 +115,8 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
     if (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it is the best arm's mean minus that of the arm played")
     for first in pairs:
-        found = _difference(together, _watch(play, first, 2, rounds, [first], apart=True))
-        if found is None:
+        note = _difference(together, _watch(play, first, 2, rounds, [first], apart=True))
+        if note is None:
             continue
         if _difference(together, _watch(play, 0, size, rounds, pairs)):
             cause = "random"
@@ -124,8 +124,8 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
             cause = "shared"
         else:
             cause = "touched"
-        who = "agent" if found.what in ("action", "point") or cause == "touched" else "environment"
-        raise PlayError(f"replications {first}-{first + 1}, round {found.t}: {_said(cause, who)}", t=found.t)
+        who = "agent" if note.what in ("action", "point") or cause == "touched" else "environment"
+        raise PlayError(f"replications {first}-{first + 1}, round {note.t}: {_explanation(cause, who)}", t=note.t)
 
 
 def _watch(
@@ -163,9 +163,9 @@ def _same(a: Any, b: Any) -> bool:
     return a.dtype.kind == "f" and np.allclose(a, b, rtol=1e-6, atol=1e-6 * np.abs(a).max(), equal_nan=True)
 
 
-def _said(cause: str, who: str) -> str:
+def _explanation(cause: str, who: str) -> str:
     """What shows, the likely cause and its remedy."""
-    does, stream = ("chooses", "agent") if who == "agent" else ("answers", "reward")
+    does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
     if cause == "random":
         return (
             f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (a "

@@ -57,10 +57,10 @@ class Spec:
     defaults: Mapping[str, Any] | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
-        """Put what files and foreign objects hold in their place, now, whatever becomes of them.
+        """Replace files and foreign objects by their contents, now, whatever becomes of them.
 
-        What fails is said once the parameters are needed: a worker, or ``resume``, loads an experiment's file without
-        the files that it names, and has its parameters from elsewhere.
+        What fails is reported once the parameters are needed: a worker, or ``resume``, loads an experiment's file
+        without the files that it names, and has its parameters from elsewhere.
         """
         if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
             with suppress(UsageError):
@@ -259,7 +259,7 @@ def _resolve(spec: Spec) -> dict[str, Any]:
     accepted, hints = _keywords(target), dict[str, Any]()
     with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
         hints = _type_hints(target)
-    if spec.kind == "environment":  # arrivals are said only where they are given: other cells keep their keys
+    if spec.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
         late = {name: p for name, p in _keywords(Arrivals).items() if name not in accepted}
         accepted = accepted | {name: p for name, p in late.items() if name in spec.given}
         hints = {**_type_hints(Arrivals), **hints}
@@ -283,7 +283,7 @@ def _resolve(spec: Spec) -> dict[str, Any]:
             raise BadParameter(f"{spec.kind} '{spec.name}' needs the parameter '{name}'")
         else:
             resolved[name] = plain(parameter.default)
-    for name in getattr(target, "later_parameters", ()):  # said only where they change something, too
+    for name in getattr(target, "later_parameters", ()):  # listed only where they change something, too
         if resolved[name] == plain(accepted[name].default):
             del resolved[name]
     try:

@@ -19,7 +19,7 @@ class Leaf(NamedTuple):
 
     Attributes:
         holder: The object, list or dictionary that has it.
-        name: Its attribute, place or key there.
+        name: Its attribute, index or key there.
         value: An array, a number or a text; a source of random numbers; or what hides its contents, such as a file.
         path: The names that lead to it from the agent.
     """
@@ -55,7 +55,7 @@ _CLOSED = (np.ndarray, np.generic, str, bytes, int, float, type(None), Stream, S
 
 
 def _parts(holder: Any) -> list[tuple[Any, Any]]:
-    """What an object holds, with the names or places to find it again."""
+    """What an object holds, with the names or indices to find it again."""
     if isinstance(holder, dict):
         return list(holder.items())
     if isinstance(holder, list | tuple):

@@ -36,12 +36,12 @@ def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
 
 def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     """Of declarations of a name that differ in parameters among the targets alone, the first; all others."""
-    found: list[Spec] = []
+    distinct: list[Spec] = []
     for spec in specs:
         named = any(target.startswith(f"{spec.name}.") for target in targets)
-        if not (named and _rest(spec, targets) in [_rest(o, targets) for o in found if o.name == spec.name]):
-            found.append(spec)
-    return found
+        if not (named and _rest(spec, targets) in [_rest(o, targets) for o in distinct if o.name == spec.name]):
+            distinct.append(spec)
+    return distinct
 
 
 def _rest(spec: Spec, targets: Sequence[str]) -> dict[str, Any]:

@@ -14,7 +14,7 @@ import pyarrow as pa
 from ..registry import load_builtin
 from . import job  # noqa: F401 - workers run it
 
-with suppress(Exception):  # what is broken is told where it is needed
+with suppress(Exception):  # what is broken is reported where it is needed
     for kind in ("agent", "environment"):
         load_builtin(kind)
 

@@ -1,8 +1,8 @@
 """Let an agent learn in some replications only: in the others it stays as if `update` had not been called.
 
 Agents keep what they know in arrays whose last axis is the replication. What these hold for the replications that learn
-nothing is put aside, the agent learns, and it is put back. An agent can also do this itself, with ``update_some``: see
-`bandits.protocol.Agent`.
+nothing is put aside, the agent learns, and it is put back. With ``changes_played_arm_only`` that is one row of each
+array, not all K. An agent that keeps other objects cannot be put back from outside, and has ``update_some`` instead.
 """
 
 from __future__ import annotations
@@ -26,6 +26,8 @@ from .state import leaves, part
 __all__ = ["Withheld"]
 
 BoolArray = NDArray[np.bool_]
+
+_GROUP = 8  # arrays that a kernel takes at once
 
 
 @kernel
@@ -54,7 +56,7 @@ def put_back(tables: Any, aside: NDArray[np.uint64], lanes: IntArray, action: In
             start += lanes.size
 
 
-class _Found(NamedTuple):
+class _Kept(NamedTuple):
     """An array of the agent: where it lies, and the same memory as words (n, K, B) or (n, 1, B), if it is that."""
 
     holder: Any
@@ -77,8 +79,8 @@ class Withheld:
         self._own = method(agent, "update_some")
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
         self._none = np.empty((0, 1, size), dtype=np.uint64)
-        self._found: list[_Found] = []
-        self._others: list[_Found] = []
+        self._kept: list[_Kept] = []
+        self._others: list[_Kept] = []
         self._tables: list[tuple[NDArray[np.uint64], ...]] = []
         self._aside: list[NDArray[np.uint64]] = []
         self._checked = type(agent).__module__.startswith("bandits.")  # tests have checked these
@@ -88,7 +90,7 @@ class Withheld:
         if self._own is not None:
             self._own(t, action, feedback, seen)
             return
-        if not (self._found and self._n_arms):
+        if not (self._kept and self._n_arms):
             self._find()
         if not self._checked:
             self._refuse_what_stays(t, action, feedback, seen)
@@ -96,22 +98,23 @@ class Withheld:
         lanes = np.flatnonzero(~seen)
         for tables, aside in zip(self._tables, self._aside, strict=True):
             put_aside(tables, aside, lanes, action)
-        others = [(one, one.array[..., lanes]) for one in self._others]
+        others = [(kept, kept.array[..., lanes]) for kept in self._others]
         self._agent.update(t, action, feedback)
         for tables, aside in zip(self._tables, self._aside, strict=True):
             put_back(tables, aside, lanes, action)
-        if not self._n_arms:  # a new array may have taken the place of one whose lanes are back as they were
-            new = [one for one in self._found if one.words is not None and part(one.holder, one.name) is not one.array]
-            others += [(one, one.array[..., lanes]) for one in new]
-        for one, values in others:
-            now = part(one.holder, one.name)
-            if isinstance(now, np.ndarray) and now.shape == one.array.shape:
+        if not self._n_arms:  # a new array may have replaced one whose lanes are back as they were
+            restored = [kept for kept in self._kept if kept.words is not None]
+            replaced = [kept for kept in restored if part(kept.holder, kept.name) is not kept.array]
+            others += [(kept, kept.array[..., lanes]) for kept in replaced]
+        for kept, values in others:
+            now = part(kept.holder, kept.name)
+            if isinstance(now, np.ndarray) and now.shape == kept.array.shape:
                 now[..., lanes] = values
 
     def _refuse_what_stays(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Refuse an agent that learns where it should not in what cannot be put back: lists, objects, other axes.
 
-        Two copies learn the same where rewards have arrived. Elsewhere they are told different things.
+        Two copies learn the same where rewards have arrived. Elsewhere they get different things.
         """
         name = type(self._agent).__name__
         remedy = (
@@ -124,18 +127,18 @@ class Withheld:
             reward=np.where(seen, feedback.reward, np.where(feedback.reward == low, high, low)),
             observations=feedback.observations if feedback.observations is None else feedback.observations + ~seen,
         )
-        told = (action, feedback), (np.where(seen, action, (action + 1) % self._problem.n_arms), differently)
+        rounds = (action, feedback), (np.where(seen, action, (action + 1) % self._problem.n_arms), differently)
         before = {leaf.path: leaf.value for leaf in leaves(self._agent)}
-        found: list[dict[Any, Any]] = []
-        for each in told:
+        after: list[dict[Any, Any]] = []
+        for arguments in rounds:
             try:
-                one = copy.deepcopy(self._agent)
+                twin = copy.deepcopy(self._agent)
             except Exception as error:
                 raise PlayError(f"{name} cannot be copied, and {remedy}") from error
-            one.update(t, *copy.deepcopy(each))
-            found.append({leaf.path: leaf.value for leaf in leaves(one)})
-        for path in found[0].keys() | found[1].keys():
-            states: list[Any] = [state.get(path) for state in (before, *found)]
+            twin.update(t, *copy.deepcopy(arguments))
+            after.append({leaf.path: leaf.value for leaf in leaves(twin)})
+        for path in after[0].keys() | after[1].keys():
+            states: list[Any] = [state.get(path) for state in (before, *after)]
             if all(getattr(state, "shape", ())[-1:] == (self._size,) for state in states):
                 states = [state[..., seen] for state in states]  # the rest is put back
             if self._may_be_of_replications(path, states[1]) and not _same(*states[1:]):
@@ -151,17 +154,17 @@ class Withheld:
         return not isinstance(value, int | float | str | np.generic)
 
     def _find(self) -> None:
-        """Look for the arrays, and make parcels of `_PARCEL`: a kernel is compiled for each length of its tuples."""
-        self._found = [*self._arrays()]
-        self._others = [one for one in self._found if one.words is None]
-        tables = [one.words for one in self._found if one.words is not None]
-        tables += [self._none] * (-len(tables) % _PARCEL if tables else _PARCEL)
-        self._tables = [tuple(tables[i : i + _PARCEL]) for i in range(0, len(tables), _PARCEL)]
-        room = [self._size * sum(len(table) for table in parcel) for parcel in self._tables]
+        """Look for the arrays, and make groups of `_GROUP`: a kernel is compiled for each length of its tuples."""
+        self._kept = [*self._arrays()]
+        self._others = [kept for kept in self._kept if kept.words is None]
+        tables = [kept.words for kept in self._kept if kept.words is not None]
+        tables += [self._none] * (-len(tables) % _GROUP if tables else _GROUP)
+        self._tables = [tuple(tables[i : i + _GROUP]) for i in range(0, len(tables), _GROUP)]
+        room = [self._size * sum(len(table) for table in group) for group in self._tables]
         if [aside.size for aside in self._aside] != room:
             self._aside = [np.empty(size, dtype=np.uint64) for size in room]
 
-    def _arrays(self) -> Iterator[_Found]:
+    def _arrays(self) -> Iterator[_Kept]:
         """Every array of the agent whose last axis is the replication."""
         seen: set[int] = set()
         for leaf in leaves(self._agent):
@@ -174,7 +177,7 @@ class Withheld:
                 if value.itemsize == 8 and value.flags.c_contiguous:
                     rows = self._n_arms if value.ndim > 1 and value.shape[-2] == self._n_arms else 1
                     words = value.view(np.uint64).reshape(-1, rows, self._size)
-                yield _Found(leaf.holder, leaf.name, value, words)
+                yield _Kept(leaf.holder, leaf.name, value, words)
 
 
 def _same(a: Any, b: Any) -> bool:
@@ -182,6 +185,3 @@ def _same(a: Any, b: Any) -> bool:
     with suppress(Exception):
         return pickle.dumps(a) == pickle.dumps(b)
     return True
-
-
-_PARCEL = 8

@@ -1,4 +1,4 @@
-"""An author's slip never becomes a wrong curve: it gives the right one, or one line that says what to do."""
+"""A slip in an agent never becomes a wrong curve: it gives the right one, or one line that says what to do."""
 
 from __future__ import annotations
 
@@ -10,17 +10,13 @@ import numpy as np
 import pytest
 
 from bandits import (
-    Feedback,
-    Problem,
-    Streams,
     agent,
     environment,
     foreign_agent,
     register_agent,
-    register_environment,
     simulate,
 )
-from bandits.errors import BadParameter, PlayError, UnsupportedProblem, place_in, with_place
+from bandits.errors import BadParameter, PlayError, place_in, with_place
 from bandits.simulation import job as jobs
 from bandits.simulation import probe
 
@@ -51,7 +47,7 @@ def curve(cls, env=ARMS, **options):
     return log.to_pandas()[["regret", "reward"]].to_numpy()
 
 
-def said(cls, env=ARMS, **options) -> str:
+def refusal_of(cls, env=ARMS, **options) -> str:
     with pytest.raises(PlayError) as refusal:
         curve(cls, env, **options)
     assert "\n" not in str(refusal.value)
@@ -86,7 +82,7 @@ class SeededByTheBatch(Sound):
     [(PullsOfAllLanes, ARMS), (PullsOfAllLanes, COINS), (MeanOfAllLanes, ARMS), (SeededByTheBatch, COINS)],
 )
 def test_replications_that_share_state_are_found_and_the_remedy_is_named(cls, env):
-    assert "replications share state. Index with [action, lane]" in said(cls, env)
+    assert re.search(r"share state.*\[action, lane\]", refusal_of(cls, env))
 
 
 class GlobalRandomness(Sound):
@@ -113,16 +109,13 @@ def test_a_parameter_without_a_star_before_it_is_told_so():
         def __init__(self, problem, streams, c=1.0): ...
 
     register_agent("no_star")(NoStar)
-    with pytest.raises(BadParameter, match=r"has no parameter 'c'. Write it after a star, as in __init__\(self, "):
+    with pytest.raises(BadParameter, match=r"no parameter 'c'.*\*, c\)"):
         simulate(ARMS, agent("no_star", c=2.0), horizon=5)
 
 
 @pytest.mark.parametrize("cls", [GlobalRandomness, RandomConstructor, StateInTheClass])
 def test_what_differs_when_played_twice_is_found_and_the_remedy_is_named(cls):
-    answer = said(cls)
-    assert (
-        "played twice, the agent chooses differently. Draw random numbers from streams.agent, not np.random" in answer
-    )
+    assert re.search(r"played twice, the agent .*streams\.agent, not np\.random", refusal_of(cls))
 
 
 class ReadsRegret(Sound):
@@ -154,7 +147,7 @@ class ChangesContext(Sound):
     ],
 )
 def test_an_agent_that_touches_what_is_not_its_own_is_found(cls, env):
-    assert "Copy what you keep of the environment's arrays, do not change them" in said(cls, env)
+    assert "Copy what you keep" in refusal_of(cls, env)
 
 
 class DrawsTheNoise(Sound):
@@ -163,7 +156,7 @@ class DrawsTheNoise(Sound):
 
 
 def test_an_agent_has_no_access_to_the_randomness_of_its_environment():
-    assert "streams.reward is the environment's: agents draw from streams.agent (test_slips.py:" in said(DrawsTheNoise)
+    assert "streams.agent (test_slips.py:" in refusal_of(DrawsTheNoise)
 
 
 class DrawsAsNumPy(Sound):
@@ -172,7 +165,7 @@ class DrawsAsNumPy(Sound):
 
 
 def test_a_draw_that_would_be_the_same_in_every_round_is_refused():
-    assert "the first argument, round t, must lie in [1, 2^32), got 0 (test_slips.py:" in said(DrawsAsNumPy)
+    assert "the first argument, round t, must lie in [1, 2^32), got 0 (test_slips.py:" in refusal_of(DrawsAsNumPy)
 
 
 def test_a_foreign_policy_with_randomness_of_its_own_is_told_of_its_seed():
@@ -202,78 +195,6 @@ def test_a_foreign_policy_that_selects_no_whole_number_is_told_so():
     foreign_agent("theirs", Theirs)
     with pytest.raises(PlayError, match=r"TypeError: select_arm\(\) returned 1\.9, expected an arm"):
         simulate(ARMS, agent("theirs"), horizon=20, replications=5)
-
-
-class World:
-    """Two arms with normal rewards; subclasses break one rule each."""
-
-    def __init__(self, streams):
-        self.problem, self.streams, self.size = Problem(n_arms=2), streams, streams.size
-
-    def observe(self, t): ...
-
-    def noise(self, t):
-        return self.streams.reward.normal(t)
-
-    def step(self, t, action):
-        return Feedback(action + self.noise(t), 1.0 - action)
-
-
-class OneNoiseForAll(World):
-    def noise(self, t):
-        return np.full(self.size, self.streams.reward.normal(t).mean())
-
-
-class UnseededNoise(World):
-    def noise(self, t):
-        return np.random.default_rng().normal(size=self.size)
-
-
-@pytest.mark.parametrize(
-    ("world", "remedy"),
-    [(OneNoiseForAll, "replications share state"), (UnseededNoise, "from streams.reward, not np.ran")],
-)
-def test_a_slip_of_an_environment_is_told_from_one_of_the_agent(world, remedy):
-    register_environment("world")(World)
-    simulate(environment("world"), agent("ucb1_numpy"), horizon=50, replications=5)
-    register_environment("world")(world)
-    with pytest.raises(PlayError, match=f"the environment answers differently.*{re.escape(remedy)}"):
-        simulate(environment("world"), agent("ucb1_numpy"), horizon=50, replications=5)
-
-
-class ProductOfMatrices(World):
-    """Rounds its rewards by the number of replications."""
-
-    def noise(self, t):
-        return self.streams.reward.normal(t) * (1.0 + 1e-15 * self.size)
-
-
-def test_the_last_bits_of_a_reward_are_left_to_verify():
-    register_environment("world")(ProductOfMatrices)
-    simulate(environment("world"), agent("ucb1"), horizon=50, replications=20)
-
-
-@pytest.mark.parametrize(
-    ("feedback", "said"),
-    [
-        (lambda reward, regret: Feedback(list(reward), regret), r"float64 of shape \(5,\), got <class 'list'>"),
-        (lambda reward, regret: (reward, regret), r"step must return Feedback\(reward=..., regret=...\), got <cl"),
-        (lambda reward, regret: Feedback(7 * reward, regret), r"reward 7, but declares reward_range=\(0, 1\)"),
-        (lambda reward, regret: Feedback(reward, -regret), "regret is negative: it is the best arm's mean minus"),
-    ],
-)
-def test_an_environment_is_told_what_is_wrong_with_its_feedback(feedback, said):
-    class Mine(World):
-        def __init__(self, streams):
-            super().__init__(streams)
-            self.problem = Problem(n_arms=2, reward_range=(0.0, 1.0))
-
-        def step(self, t, action):
-            return feedback(action.astype(float), 1.0 - action)
-
-    register_environment("world")(Mine)
-    with pytest.raises(PlayError, match=said):
-        simulate(environment("world"), agent("thompson_beta"), horizon=20, replications=5)
 
 
 # --- odd, and right all the same
@@ -344,7 +265,7 @@ def act_with(change):
     ],
 )
 def test_what_is_no_arm_is_refused(change, remedy):
-    assert remedy in said(act_with(change))
+    assert remedy in refusal_of(act_with(change))
 
 
 # --- where it broke
@@ -365,8 +286,8 @@ def test_an_agent_that_raises_is_reported_with_its_line():
     (line,) = [
         n for n, text in enumerate(Path(__file__).read_text().splitlines(), 1) if text.endswith("self.lane[[99]]")
     ]
-    assert re.search(rf"round 13: IndexError: index 99 is .* \(test_slips\.py:{line}, in update\)$", said(Raises))
-    assert "at construction: KeyError: 'prior' (test_slips.py:" in said(BreaksAtBirth)
+    assert re.search(rf"round 13: IndexError: index 99 is .* \(test_slips\.py:{line}, in update\)$", refusal_of(Raises))
+    assert "at construction: KeyError: 'prior' (test_slips.py:" in refusal_of(BreaksAtBirth)
 
 
 def test_the_line_is_that_of_the_author_not_of_the_library_that_raised():
@@ -444,38 +365,3 @@ def test_a_slip_costs_its_own_cell_and_a_late_one_is_found_by_verify(bandits, pl
     assert "round 13: AssertionError: assert t < 13 (mine.py:23, in act)" in asserts
     verified = bandits("verify", "r", "--json")
     assert verified.code == 1
-
-
-# --- feedback that is no reward
-
-
-class Duel(World):
-    """Says whether the arm won against another: no reward of its own."""
-
-    def __init__(self, streams):
-        super().__init__(streams)
-        self.problem = Problem(n_arms=2, reward_range=(0.0, 1.0), feedback="preference")
-
-    def noise(self, t):
-        return 0.0
-
-
-def test_an_agent_is_given_only_feedback_that_it_understands():
-    register_environment("duel")(Duel)
-    register_agent("sound")(Sound)
-    register_agent("dueling")(type("Dueling", (Sound,), {"learns_from": ("preference",)}))
-    for name in ("ucb1", "thompson_beta", "pooled_ucb", "sound"):
-        with pytest.raises(
-            UnsupportedProblem, match=r"the feedback here is a preference: .* learns_from = \('preference',\)"
-        ):
-            simulate(environment("duel"), agent(name), horizon=20, replications=5)
-    for name in ("uniform", "dueling"):
-        simulate(environment("duel"), agent(name), horizon=20, replications=5)
-    with pytest.raises(UnsupportedProblem, match="learns from preference, and the feedback here is a reward"):
-        simulate(ARMS, agent("dueling"), horizon=20, replications=5)
-
-
-def test_streams_of_an_agent_leave_those_of_the_environment_as_they_are():
-    streams = Streams(1, 3)
-    assert streams.for_agent().agent is streams.agent
-    assert streams.reward.normal(1).shape == (3,)

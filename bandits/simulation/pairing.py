@@ -1,0 +1,160 @@
+"""An agent meets an environment: whether it can play, what it gets to know, and what stands between the two.
+
+The loop knows one kind of agent. Lists (`Places`), late rewards (`Late`) and shuffled arms (`Shuffled`) are each an
+agent around another one, in this order from the inside, so that any of them works with any other.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+from ..errors import BadParameter, UnsupportedProblem
+from ..protocol import Abilities, Problem, Traits, method
+from ..registry import entries, lookup
+from .arrivals import Arrivals
+from .late import Late
+from .places import Places
+from .shuffled import Shuffled, why_not_shuffled
+from .specs import Spec
+
+__all__ = ["build_for", "build_player", "problem_for"]
+
+
+def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, horizon: int, shuffle_arms: bool) -> Any:
+    """Construct what plays a batch in the agent's name.
+
+    Args:
+        agent: The agent.
+        spec: The declaration of the environment.
+        environment: The environment of the batch.
+        streams: Random streams of the batch.
+        horizon: Number of rounds.
+        shuffle_arms: Whether the agent knows the arms by other names in every replication.
+
+    Raises:
+        UnsupportedProblem: The agent cannot play the environment.
+        BadParameter: No agent can play it as declared.
+    """
+    can, traits = lookup("agent", agent.name).abilities, Traits.of(environment)
+    if (most := traits.most_rounds) is not None and horizon > most:
+        raise BadParameter(
+            f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: play fewer"
+        )
+    problem = dataclasses.replace(problem_for(agent, environment.problem, horizon), **_secrets(can, environment))
+    if shuffle_arms and can.knows_neighbours:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: expects neighbouring arms to be similar, and these are shuffled"
+        )
+    player = build_for(agent, problem, streams)
+    streams.agent.earliest = streams.ties.earliest = 1
+    if traits.regret_unknown and method(player, "answer"):
+        raise UnsupportedProblem(f"agent {agent.label}: looks for the best arm, and nobody knows it here")
+    if watch := method(environment, "watch"):
+        watch(player)
+    renewed = method(environment, "renewed")
+    if shuffle_arms and renewed:
+        raise BadParameter(f"the arms of {spec.label} cannot be shuffled: new ones replace them")
+    if can.learns_from and (spec.arrivals or method(player, "played") or renewed):
+        _check_late(agent, spec, player, problem, horizon)
+        player = Late(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
+    if shuffle_arms and not can.is_oracle:
+        if reason := why_not_shuffled(problem):
+            raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
+        player = Shuffled(player, problem, streams)
+    return player
+
+
+def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
+    """Construct the agent; one that plays one arm at a time is asked once for each place of a list."""
+    if problem.n_places is None or lookup("agent", agent.name).abilities.plays_lists:
+        return agent.build(problem, streams.for_agent())
+    places = Places(problem, streams.size)
+    return places.fill(agent.build(places.problem, streams.for_agent()))
+
+
+def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
+    """The problem as an agent gets to know it: with the horizon only if the agent declares ``uses_horizon``.
+
+    Raises:
+        UnsupportedProblem: The agent would misread the feedback, or its actions are of another kind.
+    """
+    can = lookup("agent", agent.name).abilities
+    if reason := _why_feedback_is_misread(problem, can.learns_from) or _why_actions_differ(problem, can):
+        raise UnsupportedProblem(f"agent {agent.label}: {reason}")
+    return dataclasses.replace(problem, horizon=horizon if can.uses_horizon else None)
+
+
+def _secrets(can: Abilities, environment: Any) -> dict[str, Any]:
+    """The fields of `Problem` that an agent gets only if it declares that it needs them."""
+    methods = ["best_action", "informed_action", "best_single_arm"] if can.is_oracle else []
+    methods += ["play_in_turn"] if can.plays_in_turn else []
+    secrets = {name: method(environment, name) for name in methods}
+    return secrets | {"bandit": getattr(environment, "bandit", None)} if can.knows_bandits else secrets
+
+
+def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> str | None:
+    """None if it is not, or the agent learns nothing."""
+    if learns_from and problem.feedback not in learns_from:
+        able = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
+        able = ["ucb1", "thompson_beta"] if problem.feedback == "reward" else able  # and nearly all others
+        others = f"{', '.join(able)}, or " if able else ""
+        return (
+            f"learns from {' and '.join(learns_from)}, and the feedback here is a {problem.feedback}: play {others}an "
+            f"agent that declares learns_from = ('{problem.feedback}',)"
+        )
+    if learns_from and problem.unseen_rewards.size and "observations" not in learns_from:
+        return (
+            f"learns from rewards, and playing arm {problem.unseen_rewards[0]} does not show its own: play an agent "
+            f"that learns from observations, such as pooled_ucb"
+        )
+    return None
+
+
+def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
+    """None if the agent chooses what the problem asks for."""
+    fills_list, n = problem.n_places is not None and not can.plays_lists, problem.n_learners
+    if problem.absent is not None and not can.leaves_out_arms:
+        return "cannot leave out arms that are not there: play ucb1 or linucb"
+    if fills_list and not can.leaves_out_arms:
+        return "plays one arm, and cannot name a second: play cucb or ucb1"
+    if fills_list and problem.lists is not None:
+        return "plays one arm, and only some lists are allowed: play cucb"
+    if problem.box is None and can.chooses_points:
+        return "looks for a point, and here are arms: play ucb1"
+    if problem.box is not None and not can.chooses_points:
+        return "plays arms, and here are points: play cma"
+    if n is None and can.plays_population:
+        return "plays a population of learners, and here one learner plays alone: play it on collaborative"
+    if n is not None and not can.plays_population:
+        return f"plays one learner, and here are {n}: play an agent for populations, such as isolated_ucb"
+    return None
+
+
+def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon: int) -> None:
+    """Refuse late rewards where they make no sense, or where none would ever count."""
+    if problem.n_learners is not None:
+        raise BadParameter(f"rewards of {spec.label} cannot be late: learners gossip as they learn")
+    if problem.episode is not None and spec.arrivals:
+        raise BadParameter(f"rewards of {spec.label} cannot be late: agents see the next state at once")
+    if problem.budgets is not None and spec.arrivals:
+        raise BadParameter(f"rewards of {spec.label} cannot be late: agents see at once what is spent")
+    if Abilities.of(player).needs_each_value:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: needs the value of each point before it chooses the next one, and values are late: "
+            "play cma or tpe"
+        )
+    arrivals = spec.arrivals or Arrivals()
+    low = -1.0 if problem.noise_sd is not None else (problem.reward_range or (0.0,))[0]
+    if arrivals.window is not None and low < 0:
+        raise UnsupportedProblem("a window is for conversions, and rewards can be negative here")
+    if arrivals.window is not None and arrivals.shortest >= arrivals.window + 1:
+        times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}"
+        raise BadParameter(f"no conversion on {spec.label} counts: {times}")
+    none_arrives = f"no reward of {spec.label} arrives within {horizon} rounds, the horizon"
+    if arrivals.soonest >= horizon:
+        raise BadParameter(f"{none_arrives}: the shortest delay is {arrivals.soonest:g}")
+    if (first := arrivals.end_of_batch(int(arrivals.soonest) + 1)) > horizon:
+        raise BadParameter(
+            f"{none_arrives}: with batch_every = {arrivals.batch_every}, the first comes in round {first}"
+        )
