@@ -197,16 +197,16 @@ class NeuralExperiment:
         Raises:
             BadParameter: The experiment has no trials for a pipeline, or the pipeline cannot be used.
         """
-        from .pipelines.pretrained import examine, place_of
+        from .pipelines.pretrained import examine, location_of
 
         if self.pretrained is None:
             having = [e.name for e in entries("experiment") if getattr(e.target, "pretrained", None) is not None]
             raise BadParameter(
                 f"'{self.name}' has no trials for a pre-trained model: --model works with {', '.join(sorted(having))}"
             )
-        found = examine(model)
-        chosen = self.on_pixels if self.on_pixels is not None and found.family == "pixels" else self.pretrained
-        return chosen.on(place_of(model), found.digest)
+        pipeline = examine(model)
+        chosen = self.on_pixels if self.on_pixels is not None and pipeline.family == "pixels" else self.pretrained
+        return chosen.on(location_of(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
         """Return a copy with new places for the pipeline, and for images or text. They must hold the same.
@@ -218,12 +218,11 @@ class NeuralExperiment:
         placed = self.placed(**{name: str(Path(place).absolute()) for name, place in data.items()})
         if model is None:
             return placed
-        from .pipelines.pretrained import examine, place_of
-        from .training.weights import expect
+        from .pipelines.pretrained import examine, location_of
 
         used = next((str(s.parameters["weights"]) for s in self.trials if s.parameters.get("weights")), "")
-        expect(model, examine(model).digest, used)
-        return placed.on(place_of(model), used)
+        examine(model, used)
+        return placed.on(location_of(model), used)
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""

@@ -122,12 +122,10 @@ def _features_of(model: str) -> Callable[[Images], FloatArray]:
     import torch
 
     from .errors import AdapterError
-    from .pipelines.encoder import find_encoder
-    from .pipelines.folder import from_transformers, nothing_at, quiet
+    from .pipelines.encoder import INDEX
+    from .pipelines.folder import from_transformers, locate, quiet
 
-    folder = find_encoder(model)
-    if folder is None:
-        raise nothing_at(model)
+    folder = locate(model, INDEX)
     with quiet():
         network, prepare = (from_transformers(kind, folder) for kind in ("AutoModel", "AutoImageProcessor"))
     network.eval()

@@ -81,13 +81,9 @@ class EditPhotographs(ShowsPhotographs, Edit):
 
     def check(self) -> None:
         """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
-        from bandits.neural.pipelines.pretrained import examine, expect_family
-        from bandits.neural.training.weights import expect
+        from bandits.neural.pipelines.pretrained import examine
 
-        found = examine(self.model)
-        expect_family(found, self.model, "flux", "stable_diffusion_3")
-        expect(self.model, found.digest, self.weights)
-        found.side_of(self.size)
+        examine(self.model, self.weights, ("flux", "stable_diffusion_3")).side_of(self.size)
         self.check_images()
 
     def run(self, batch: Batch) -> None:

@@ -97,13 +97,9 @@ class StylePhotographs(ShowsPhotographs):
 
     def check(self) -> None:
         """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
-        from bandits.neural.pipelines.pretrained import examine, expect_family
-        from bandits.neural.training.weights import expect
+        from bandits.neural.pipelines.pretrained import examine
 
-        found = examine(self.model)
-        expect_family(found, self.model, "stable_cascade")
-        expect(self.model, found.digest, self.weights)
-        found.side_of(self.size)
+        examine(self.model, self.weights, ("stable_cascade",)).side_of(self.size)
         self.check_images()
 
     def run(self, batch: Batch) -> None:

@@ -51,11 +51,10 @@ class PretrainedLanguage:
     def check(self) -> None:
         """Refuse a folder without a model, and a text that is not there."""
         from bandits.experiments.language.predictors import check_predicts
-        from bandits.neural.pipelines.encoder import find_encoder
-        from bandits.neural.pipelines.folder import nothing_at
+        from bandits.neural.pipelines.encoder import INDEX
+        from bandits.neural.pipelines.folder import locate
 
-        if find_encoder(self.model) is None:
-            raise nothing_at(self.model)
+        locate(self.model, INDEX)
         check_predicts(self.model)
         if self.text and not Path(self.text).is_file():
             raise BadParameter(f"there is no text file {self.text}")
@@ -65,7 +64,7 @@ class PretrainedLanguage:
         import torch
 
         from bandits.experiments.language.predictors import check_tokens, finds_hidden_words, load_model, load_tokenizer
-        from bandits.neural.training.loop import digest_of
+        from bandits.neural.training.model_files import digest_of
 
         model = batch.model(("transformers", self.model), lambda: load_model(self.model))
         tokenizer = batch.model(("tokenizer", self.model), lambda: load_tokenizer(self.model))

@@ -19,12 +19,9 @@ __all__ = ["ReadsText", "check_model"]
 
 def check_model(model: str, weights: str) -> None:
     """Refuse what is no model of text, or another one than the declared."""
-    from bandits.neural.pipelines.pretrained import examine, expect_family
-    from bandits.neural.training.weights import expect
+    from bandits.neural.pipelines.pretrained import examine
 
-    found = examine(model)
-    expect_family(found, model, "encoder")
-    expect(model, found.digest, weights)
+    examine(model, weights, ("encoder",))
 
 
 class ReadsText:

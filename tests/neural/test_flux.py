@@ -16,7 +16,7 @@ from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
 from bandits.neural.noise import Noise
-from bandits.neural.pipelines.flux import Flux, Prompt, load
+from bandits.neural.pipelines.flux import Flux, Prompt
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 
@@ -122,7 +122,7 @@ def test_photographs_are_edited_by_a_pipeline(bandits, folder, tmp_path):
         "ode_inversion",
         "rf_inversion",
     ]
-    assert {facts.parameters["weights"] for facts in opened.trials} == {load(folder).digest}
+    assert {facts.parameters["weights"] for facts in opened.trials} == {Flux.load(folder).digest}
     assert all(set(opened.kept(facts)) == {"given", "edited"} for facts in opened.trials)
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import shutil
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -17,10 +18,12 @@ from bandits import load, trial
 from bandits.errors import BadParameter
 from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
+from bandits.neural.batch import Batch
 from bandits.neural.cache import size_of
 from bandits.neural.errors import AdapterError
 from bandits.neural.experiment import TrialCell
-from bandits.neural.pipelines import pretrained, stable_diffusion
+from bandits.neural.pipelines import pretrained
+from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 from bandits.neural.trial_job import TrialJob
 from bandits.store.run_folder import RunFolder, facts_of
 
@@ -45,7 +48,7 @@ def test_psld_restores_photographs_with_a_pipeline(bandits, pipeline, own_images
     opened = load(tmp_path / "run")
     methods = [facts.parameters["method"] for facts in opened.trials]
     assert methods == ["zero_fill", "codec_ceiling", "latent_dps", "gml_dps", "psld"] * 2
-    digest = stable_diffusion.load(pipeline).digest
+    digest = StableDiffusion.load(pipeline).digest
     for facts in opened.trials:
         assert set(opened.metrics(facts)) >= {"psnr", "ssim", "observed_mse", "hidden_mse", "nfe_forward"}
         kept = opened.kept(facts)
@@ -104,7 +107,7 @@ def test_a_run_goes_on_with_a_copy_elsewhere_and_not_with_another_model(bandits,
     assert (moved.code, moved.out.count("every bit")) == (0, 1)
     assert bandits("resume", run, "--model", away, "--replications", 3, "--backend", "serial").code == 0
     assert bandits("verify", run).code == 0, "a resumed run knows the new place"
-    network = stable_diffusion.load(away).pipeline
+    network = StableDiffusion.load(away).pipeline
     with torch.no_grad():
         network.unet.conv_out.bias += 1e-3
     network.save_pretrained(away)
@@ -284,11 +287,11 @@ def test_a_model_is_needed():
 
 
 def test_a_digest_is_of_weights_and_settings_and_of_nothing_else(pipeline, tmp_path):
-    digest = stable_diffusion.load(pipeline).digest
+    digest = StableDiffusion.load(pipeline).digest
     pickled = tmp_path / "pickled"
-    stable_diffusion.load(pipeline).pipeline.save_pretrained(pickled, safe_serialization=False)
+    StableDiffusion.load(pipeline).pipeline.save_pretrained(pickled, safe_serialization=False)
     assert not list(pickled.glob("unet/*.safetensors"))
-    assert stable_diffusion.load(pickled).digest == digest
+    assert StableDiffusion.load(pickled).digest == digest
     for part, name, value, same in (
         ("unet", "_name_or_path", "elsewhere", True),
         ("scheduler", "prediction_type", "v_prediction", False),
@@ -297,7 +300,7 @@ def test_a_digest_is_of_weights_and_settings_and_of_nothing_else(pipeline, tmp_p
         copy = shutil.copytree(pipeline, tmp_path / f"{part}-{name}")
         file = copy / part / ("scheduler_config.json" if part == "scheduler" else "config.json")
         file.write_text(json.dumps(json.loads(file.read_text()) | {name: value}))
-        assert (stable_diffusion.load(copy).digest == digest) is same, name
+        assert (StableDiffusion.load(copy).digest == digest) is same, name
 
 
 def test_the_key_of_a_cell_hangs_on_the_digest_and_not_on_the_folder():
@@ -316,26 +319,28 @@ def test_a_pipeline_is_found_by_its_name_in_the_cache_of_the_hub(pipeline, tmp_p
     (repository / "refs").mkdir(parents=True)
     (repository / "refs/main").write_text("0" * 40)
     shutil.copytree(pipeline, repository / "snapshots" / ("0" * 40))
-    assert stable_diffusion.load("some-owner/some-model").digest == stable_diffusion.load(pipeline).digest
-    assert pretrained.place_of("some-owner/some-model") == "some-owner/some-model"
+    assert StableDiffusion.load("some-owner/some-model").digest == StableDiffusion.load(pipeline).digest
+    assert pretrained.location_of("some-owner/some-model") == "some-owner/some-model"
 
 
-def test_a_pipeline_is_loaded_once_per_process(pipeline, monkeypatch):
-    loaded = []
-    monkeypatch.setattr(
-        stable_diffusion, "load", lambda *a, once=stable_diffusion.load, **k: loaded.append(a) or once(*a, **k)
-    )
-    cell = TrialCell(trial("restore_photographs", model=str(pipeline), steps=1, operator="random"), 0, 6)
-    pretrained._examined.clear()
-    for _ in range(2):
-        cell.trial.build().check()
-    assert len(loaded) == 1
-    TrialJob(cell).run(0, 6)
-    assert len(loaded) == 2
+def test_a_pipeline_is_loaded_once_to_be_checked_and_once_to_be_used(pipeline, tmp_path):
+    new = shutil.copytree(pipeline, tmp_path / "new")
+    cell = TrialCell(trial("restore_photographs", model=str(new), steps=1, operator="random"), 0, 6)
+    with mock.patch.object(StableDiffusion, "load", wraps=StableDiffusion.load) as loads:
+        for _ in range(2):
+            cell.trial.build().check()
+        assert loads.call_count == 1
+        TrialJob(cell).run(0, 6)
+        assert loads.call_count == 2
+
+
+def test_a_trial_that_asks_for_an_unknown_family_learns_which_there_are(pipeline):
+    with pytest.raises(BadParameter, match=r"family must be one of .*Did you mean 'flow'"):
+        Batch(0, [0], torch.device("cpu")).pretrained(str(pipeline), family="flows")
 
 
 def test_a_cached_pipeline_counts_each_weight_once(pipeline):
-    adapter = stable_diffusion.load(pipeline)
+    adapter = StableDiffusion.load(pipeline)
     parts = (adapter.unet, adapter.vae, adapter.pipeline.text_encoder)
     weights = sum(p.numel() * 4 for part in parts for p in (*part.parameters(), *part.buffers()))
     assert weights <= size_of(adapter) < weights + 30_000, "its schedules are the rest"

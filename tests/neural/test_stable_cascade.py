@@ -16,7 +16,7 @@ from bandits.experiments.diffusion.models.own_images import load_photographs
 from bandits.experiments.diffusion.style_photographs import StylePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
-from bandits.neural.pipelines.stable_cascade import load
+from bandits.neural.pipelines.stable_cascade import StableCascade
 from bandits.neural.pipelines.style_networks import previewer
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
@@ -69,7 +69,7 @@ def folder(tmp_path_factory):
 
 
 def test_the_prior_is_asked_as_the_library_asks_it(folder):
-    ours, heard = load(folder), []
+    ours, heard = StableCascade.load(folder), []
     reference = noise(3).uniform(3, 40, 40).float() * 2 - 1
     image = ours.prompt("a b", reference).image
     ours.prior.register_forward_hook(lambda _, unnamed, told, out: heard.append((told, out[0])), with_kwargs=True)
@@ -86,7 +86,7 @@ def test_the_prior_is_asked_as_the_library_asks_it(folder):
 def test_images_are_embedded_as_the_library_does(folder):
     from PIL import Image
 
-    ours, pixels = load(folder), torch.arange(16 * 16 * 3, dtype=torch.uint8).reshape(16, 16, 3)
+    ours, pixels = StableCascade.load(folder), torch.arange(16 * 16 * 3, dtype=torch.uint8).reshape(16, 16, 3)
     theirs, _ = ours.pipeline.encode_image([Image.fromarray(pixels.numpy())], "cpu", torch.float32, 1, 1)
     image = pixels.permute(2, 0, 1)[None] / 127.5 - 1
     torch.testing.assert_close(ours.prompt("", image).image, theirs)
@@ -145,7 +145,7 @@ def test_a_prompt_is_drawn_in_the_style_of_photographs(bandits, folder, tmp_path
     opened = open_log(tmp_path / "run")
     methods = [facts.parameters["method"] for facts in opened.trials]
     assert methods == ["none", "concat", "afa", "control", "afa+control"]
-    assert {facts.parameters["weights"] for facts in opened.trials} == {load(folder).digest}
+    assert {facts.parameters["weights"] for facts in opened.trials} == {StableCascade.load(folder).digest}
     drawn = [opened.kept(facts)["drawn"][0] for facts in opened.trials]
     assert all(one.shape == (3, 128, 128) for one in drawn)
     assert all(abs(one - other).max() > 0.01 for one, other in combinations(drawn, 2))
@@ -183,8 +183,8 @@ class Style(torch.nn.Module):
 def test_styles_are_described_by_csd_where_its_checkpoint_lies(folder, tmp_path):
     place, csd = shutil.copytree(folder, tmp_path / "model"), Style()
     torch.save({"model_state_dict": {f"module.{k}": v for k, v in csd.state_dict().items()}}, place / "csd.pth")
-    ours, x = load(place), noise(2).uniform(3, 16, 16).float()
-    assert ours.digest != load(folder).digest
+    ours, x = StableCascade.load(place), noise(2).uniform(3, 16, 16).float()
+    assert ours.digest != StableCascade.load(folder).digest
     mean, sd = (
         torch.tensor(c).view(3, 1, 1)
         for c in (ours.pipeline.feature_extractor.image_mean, ours.pipeline.feature_extractor.image_std)
@@ -193,14 +193,14 @@ def test_styles_are_described_by_csd_where_its_checkpoint_lies(folder, tmp_path)
         torch.testing.assert_close(ours.style(2 * x - 1), csd((x - mean) / sd))
     (place / "csd.pth").write_bytes(b"nothing")
     with pytest.raises(AdapterError, match="is not a checkpoint of CSD"):
-        load(place)
+        StableCascade.load(place)
 
 
 def test_weights_may_be_there_in_half_precision_alone(folder, tmp_path):
     place = shutil.copytree(folder, tmp_path / "model")
     for file in place.glob("[pti]*/*.safetensors"):
         file.rename(file.with_suffix(".bf16.safetensors"))
-    whole, renamed = (one.prior.state_dict() for one in (load(folder), load(place)))
+    whole, renamed = (one.prior.state_dict() for one in (StableCascade.load(folder), StableCascade.load(place)))
     assert all(torch.equal(whole[name], renamed[name]) for name in whole)
 
 

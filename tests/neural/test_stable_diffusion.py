@@ -20,7 +20,7 @@ from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.neural.errors import AdapterError, NumericalError, WeightsNotFound
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import tweedie
-from bandits.neural.pipelines.stable_diffusion import StableDiffusion, load
+from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 
 REAL = os.environ.get("BANDITS_STABLE_DIFFUSION")
 
@@ -31,7 +31,7 @@ def model(request):
         return StableDiffusion(tiny())
     if not REAL:
         pytest.skip("BANDITS_STABLE_DIFFUSION names no folder of a real pipeline")
-    adapter = load(REAL)
+    adapter = StableDiffusion.load(REAL)
     adapter.pipeline.set_progress_bar_config(disable=True)
     adapter.pipeline.scheduler = diffusers.DDIMScheduler.from_config(
         adapter.pipeline.scheduler.config, clip_sample=False
@@ -220,7 +220,7 @@ def test_pipeline_is_loaded_from_its_folder_without_a_network(tmp_path, offline)
     encoder, tokenizer = text_encoder(tmp_path)
     pipeline = tiny(text_encoder=encoder, tokenizer=tokenizer)
     pipeline.save_pretrained(tmp_path / "model")
-    adapter = load(tmp_path / "model")
+    adapter = StableDiffusion.load(tmp_path / "model")
     z, empty = Noise(2, [0]).normal(4, 8, 8), adapter.prompt("")
     assert empty.shape == (1, 8, 32)
     assert not torch.equal(empty, adapter.prompt("abc"))
@@ -235,7 +235,7 @@ def test_missing_weights_are_said_and_never_downloaded(tmp_path, offline):
         "some-owner/some-model": "nothing is downloaded by itself.* 'hf download some-owner/some-model' fetches it",
     }.items():
         with pytest.raises(WeightsNotFound, match=remedy):
-            load(place)
+            StableDiffusion.load(place)
 
 
 def test_pipelines_that_cannot_be_used_are_refused():

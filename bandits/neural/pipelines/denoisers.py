@@ -1,5 +1,8 @@
 """Any pipeline as what samplers of diffusions ask for: a noise model with its schedule, and a codec.
 
+A `Denoiser` has ``schedule``, ``digest``, ``image_shape``, ``first``, ``prompt``, ``eps``, ``encode`` and ``decode``,
+as `StableDiffusion` explains them.
+
 A rectified flow knows what a noise predictor knows. With a^2 = alpha and b^2 = 1 - alpha, a point ``z = a x + b e`` of
 a diffusion lies on the flow's path once it is divided by a + b:
 
@@ -10,47 +13,30 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, TypeAlias
 
 import torch
 from torch import Tensor
 
-from . import flux, pixels, stable_cascade, stable_diffusion, stable_diffusion_3, stable_diffusion_xl
-from .folder import family_of, locate
+from .flux import Flux
+from .folder import INDEX, locate, settings_of
+from .pixels import PixelDiffusion
 from .schedule import Schedule, scaled_linear
+from .stable_cascade import StableCascade
+from .stable_diffusion import StableDiffusion
+from .stable_diffusion_3 import StableDiffusion3
+from .stable_diffusion_xl import StableDiffusionXL
 
-__all__ = ["ADAPTERS", "Denoiser", "FlowDenoiser", "FlowEps", "load", "load_flow"]
+__all__ = ["Denoiser", "FlowDenoiser", "FlowEps", "adapter_for", "load"]
 
-
-class Denoiser(Protocol):
-    """A pipeline that predicts noise in its latents.
-
-    Attributes:
-        schedule: Its noise levels.
-        digest: Hash of what was loaded.
-    """
-
-    schedule: Schedule
-    digest: str
-
-    @property
-    def image_shape(self) -> tuple[int, int, int]:
-        """Shape (C, H, W) of the images that it was made for."""
-
-    def first(self, steps: int) -> int:
-        """The offset of a sampler of so many steps."""
-
-    def prompt(self, text: str = "") -> Any:
-        """Condition that a text stands for."""
-
-    def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
-        """Noise in latents z (B, ...) at the indices t (B,)."""
-
-    def encode(self, x: Tensor) -> Tensor:
-        """Latents of images (B, C, H, W) in [-1, 1]."""
-
-    def decode(self, z: Tensor) -> Tensor:
-        """Images of latents, not clamped."""
+ADAPTERS = {  # by the class of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
+    "StableDiffusionXLPipeline": StableDiffusionXL,
+    "StableDiffusion3Pipeline": StableDiffusion3,
+    "FluxPipeline": Flux,
+    "StableCascadePriorPipeline": StableCascade,
+    "DDPMPipeline": PixelDiffusion,
+    "DDIMPipeline": PixelDiffusion,
+}
 
 
 class FlowEps:
@@ -82,16 +68,11 @@ class FlowDenoiser(FlowEps):
         pipeline: The flow and its codec.
     """
 
-    def __init__(self, pipeline: flux.Flux | stable_diffusion_3.StableDiffusion3) -> None:
+    def __init__(self, pipeline: Flux | StableDiffusion3) -> None:
         self.schedule = scaled_linear(set_alpha_to_one=True)
         super().__init__(pipeline.u, self.schedule)
-        self.pipeline, self.digest = pipeline, pipeline.digest
+        self.pipeline, self.digest, self.image_shape = pipeline, pipeline.digest, pipeline.image_shape
         self.encode, self.decode = pipeline.encode, pipeline.decode
-
-    @property
-    def image_shape(self) -> tuple[int, int, int]:
-        """Shape (C, H, W) of the images that it was made for."""
-        return self.pipeline.image_shape
 
     def first(self, steps: int) -> int:
         """The offset with which a sampler begins as near to pure noise as it can: a flow knows no other beginning."""
@@ -99,36 +80,19 @@ class FlowDenoiser(FlowEps):
 
     def prompt(self, text: str = "") -> Any:
         """Condition that a text stands for, not weighted beyond what it says."""
-        return self.pipeline.prompt(text, 1.0) if isinstance(self.pipeline, flux.Flux) else self.pipeline.prompt(text)
+        return self.pipeline.prompt(text, 1.0) if isinstance(self.pipeline, Flux) else self.pipeline.prompt(text)
 
 
-ADAPTERS: dict[str, Any] = {  # a module for each family of pipelines
-    "stable_diffusion": stable_diffusion,
-    "stable_diffusion_xl": stable_diffusion_xl,
-    "stable_diffusion_3": stable_diffusion_3,
-    "flux": flux,
-    "stable_cascade": stable_cascade,
-    "pixels": pixels,
-}
+Denoiser: TypeAlias = StableDiffusion | PixelDiffusion | FlowDenoiser
 
 
-def load(model: str | Path, **given: Any) -> Denoiser:
-    """Load a pipeline of any family, with the arguments that `bandits.neural.pipelines.stable_diffusion.load` takes.
-
-    Raises:
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
-        AdapterError: The pipeline is there and cannot be used.
-    """
-    found: Any = ADAPTERS[family_of(locate(model))].load(model, **given)
-    return FlowDenoiser(found) if isinstance(found, flux.Flux | stable_diffusion_3.StableDiffusion3) else found
+def adapter_for(folder: Path) -> Any:
+    """The class of adapters for the pipeline in a folder."""
+    return ADAPTERS.get(settings_of(folder / INDEX).get("_class_name", ""), StableDiffusion)
 
 
-def load_flow(model: str | Path, **given: Any) -> flux.Flux | stable_diffusion_3.StableDiffusion3:
-    """Load a pipeline with a rectified flow, as it is.
-
-    Raises:
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
-        AdapterError: The pipeline is there and cannot be used.
-    """
-    found: flux.Flux | stable_diffusion_3.StableDiffusion3 = ADAPTERS[family_of(locate(model))].load(model, **given)
-    return found
+def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
+    """Load a pipeline of images as one of the families of `Batch.pretrained`, with the options of `Adapter.load`."""
+    named = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
+    adapter = (named.get(family) or adapter_for(locate(model))).load(model, **options)
+    return FlowDenoiser(adapter) if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3) else adapter

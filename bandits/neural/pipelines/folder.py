@@ -17,26 +17,19 @@ __all__ = [
     "Pipeline",
     "check_parts",
     "digest_of",
-    "family_of",
+    "expect",
     "find",
     "from_transformers",
     "home_of",
+    "loading",
     "locate",
-    "nothing_at",
     "open_pipeline",
     "quiet",
     "settings_of",
     "variant_in",
 ]
 
-FAMILIES = {  # classes of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
-    "StableDiffusionXLPipeline": "stable_diffusion_xl",
-    "StableDiffusion3Pipeline": "stable_diffusion_3",
-    "FluxPipeline": "flux",
-    "StableCascadePriorPipeline": "stable_cascade",
-    "DDPMPipeline": "pixels",
-    "DDIMPipeline": "pixels",
-}
+INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json
 LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # that parts of a pipeline may come from
 
 
@@ -46,11 +39,11 @@ class Pipeline:
 
     Attributes:
         digest: Hash of its weights and settings.
-        family: One of the values of ``FAMILIES``, "stable_diffusion", or "encoder", which has no images.
+        family: A key of `bandits.neural.pipelines.pretrained.FAMILIES`. An "encoder" has no images.
         side: Pixels on a side of the images that it was made for.
         reduction: The number that sides are multiples of.
         indices: Number of noise levels at which it is asked.
-        most: The longest side of images that its network can place; 0 for any.
+        most: The longest side of images that its network can take; 0 for any.
     """
 
     digest: str
@@ -73,33 +66,27 @@ class Pipeline:
         return size or self.side
 
 
-def locate(model: str | Path) -> Path:
-    """The folder of a pipeline: the one given, or of a hub name the one in the local cache of the hub.
+def locate(model: str | Path, index: str = INDEX) -> Path:
+    """The folder of a model, as `find` finds it.
 
     Raises:
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
+        WeightsNotFound: There is none. No download is tried.
     """
-    folder = find(model, "model_index.json")
-    if folder is None:
-        raise nothing_at(model)
-    return folder
-
-
-def nothing_at(model: str | Path) -> WeightsNotFound:
-    """What to say where no model is."""
-    place = str(model)
-    if place.count("/") == 1 and not place.startswith((".", "/", "~")) and not Path(place).exists():
-        return WeightsNotFound(
-            f"no pre-trained model at '{place}': there is no such folder, and nothing is downloaded by itself. If this "
-            f"is a name on the hub of Hugging Face, 'hf download {place}' fetches it"
+    folder, name = find(model, index), str(model)
+    if folder is not None:
+        return folder
+    if name.count("/") == 1 and not name.startswith((".", "/", "~")) and not Path(name).exists():
+        raise WeightsNotFound(
+            f"no pre-trained model at '{name}': there is no such folder, and nothing is downloaded by itself. If this "
+            f"is a name on the hub of Hugging Face, 'hf download {name}' fetches it"
         )
-    return WeightsNotFound(
-        f"no pre-trained model at '{place}': give a folder that save_pretrained has written, or the name of a model "
+    raise WeightsNotFound(
+        f"no pre-trained model at '{name}': give a folder that save_pretrained has written, or the name of a model "
         "that 'hf download' has fetched from the hub"
     )
 
 
-def find(model: str | Path, index: str) -> Path | None:
+def find(model: str | Path, index: str = INDEX) -> Path | None:
     """The folder given, or that of a hub name in the local cache of the hub, if it has the file ``index``."""
     folder = Path(model).expanduser()
     if not folder.is_dir():
@@ -107,28 +94,23 @@ def find(model: str | Path, index: str) -> Path | None:
         from huggingface_hub.errors import HFValidationError
 
         try:
-            found = try_to_load_from_cache(str(model), index)
+            cached = try_to_load_from_cache(str(model), index)
         except HFValidationError:  # no name that the hub could have
-            found = None
-        folder = Path(found).parent if isinstance(found, str) else folder
+            cached = None
+        folder = Path(cached).parent if isinstance(cached, str) else folder
     return folder if (folder / index).is_file() else None
 
 
-def family_of(folder: Path) -> str:
-    """The family that the folder of a pipeline says that it is of; see ``FAMILIES``."""
-    return FAMILIES.get(settings_of(folder / "model_index.json").get("_class_name", ""), "stable_diffusion")
-
-
-def check_parts(place: Path, folder: str | Path, parts: Sequence[str]) -> None:
+def check_parts(folder: Path, parts: Sequence[str]) -> None:
     """Refuse a folder that lacks a part of a pipeline, or wants code that is not the libraries', and name it."""
-    index = settings_of(place / "model_index.json")
+    index = settings_of(folder / INDEX)
     for part, made_of in index.items():
         if isinstance(made_of, list) and (
-            part == "_class_name" or any(one not in LIBRARIES for one in made_of[:1]) or _asks(place / part, made_of)
+            part == "_class_name" or any(name not in LIBRARIES for name in made_of[:1]) or _asks(folder / part, made_of)
         ):
             raise AdapterError(f"the pipeline at '{folder}' has a {part} of its own code, which is not run")
     for part in parts:
-        if not any(index.get(part) or ()) or not _files_of(place, part):
+        if not any(index.get(part) or ()) or not _files_of(folder, part):
             raise AdapterError(f"the pipeline at '{folder}' has no {part}: it needs {', '.join(parts)}")
 
 
@@ -160,16 +142,16 @@ def settings_of(file: Path) -> dict[str, Any]:
         AdapterError: It cannot be read.
     """
     try:
-        found: dict[str, Any] = json.loads(file.read_text(encoding="utf-8"))
-        return found
+        settings: dict[str, Any] = json.loads(file.read_text(encoding="utf-8"))
+        return settings
     except (OSError, ValueError) as error:
         raise AdapterError(f"{file} cannot be read: {in_one_line(error)}") from error
 
 
-def from_transformers(kind: str, folder: str | Path, **given: Any) -> Any:
+def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
     """What a class of the library transformers, such as ``AutoModel``, loads from a folder.
 
-    Code that lies there is not run. Unless it is told so, the library asks, and a worker cannot answer.
+    Code that lies there is not run. Unless it is told so, the library asks, and a worker cannot reply.
 
     Raises:
         AdapterError: The model cannot be loaded without its own code.
@@ -178,7 +160,7 @@ def from_transformers(kind: str, folder: str | Path, **given: Any) -> Any:
 
     load = getattr(transformers, kind).from_pretrained
     try:
-        return load(str(folder), local_files_only=True, trust_remote_code=False, **given)
+        return load(str(folder), local_files_only=True, trust_remote_code=False, **options)
     except ValueError as error:
         if "trust_remote_code" not in str(error):
             raise
@@ -187,26 +169,23 @@ def from_transformers(kind: str, folder: str | Path, **given: Any) -> Any:
         ) from error
 
 
-def open_pipeline(kind: str, folder: Path, model: str | Path, **given: Any) -> Any:
-    """A pipeline of the class of diffusers with that name.
-
-    Args:
-        kind: Name of the class.
-        folder: Where the pipeline lies.
-        model: What the user calls it.
-        given: More arguments of ``from_pretrained``.
-
-    Raises:
-        AdapterError: The files do not fit together.
-    """
-    with quiet():
+def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
+    """What the class of diffusers with that name loads from a folder; ``options`` are for ``from_pretrained``."""
+    with loading(f"the pipeline at '{folder}'"):
         import diffusers
 
+        load = getattr(diffusers, kind).from_pretrained
+        return load(str(folder), local_files_only=True, variant=variant_in(folder), **options)
+
+
+@contextmanager
+def loading(what: str) -> Iterator[None]:
+    """Load quietly, and turn whatever the libraries make of files that do not fit together into an `AdapterError`."""
+    with quiet():
         try:
-            made_of = getattr(diffusers, kind)
-            return made_of.from_pretrained(str(folder), local_files_only=True, variant=variant_in(folder), **given)
-        except Exception as error:  # whatever the libraries make of files that do not fit together
-            raise AdapterError(f"the pipeline at '{model}' cannot be loaded: {in_one_line(error, 300)}") from error
+            yield
+        except Exception as error:
+            raise AdapterError(f"{what} cannot be loaded: {in_one_line(error, 300)}") from error
 
 
 def variant_in(folder: Path, part: str = "*") -> str | None:
@@ -239,20 +218,29 @@ def digest_of(folder: Path, parts: Sequence[str]) -> str:
     return digest.hexdigest()[:16]
 
 
+def expect(model: str, digest: str, expected: str) -> None:
+    """Refuse a model with another digest than the expected one; an empty one stands for any."""
+    if expected and digest != expected:
+        raise WeightsNotFound(
+            f"the pipeline at '{model}' is another than the run's: its digest is {digest}, expected {expected}; give "
+            "the folder of the run's own with --model, or start a new run"
+        )
+
+
 @contextmanager
 def quiet() -> Iterator[None]:
     """Keep the libraries from writing progress bars and advice between our lines."""
     from diffusers.utils import logging as of_diffusers
     from transformers.utils import logging as of_transformers
 
-    before = [(one, one.get_verbosity(), one.is_progress_bar_enabled()) for one in (of_diffusers, of_transformers)]
-    for one, _, _ in before:
-        one.set_verbosity_error()
-        one.disable_progress_bar()
+    before = [(log, log.get_verbosity(), log.is_progress_bar_enabled()) for log in (of_diffusers, of_transformers)]
+    for log, _, _ in before:
+        log.set_verbosity_error()
+        log.disable_progress_bar()
     try:
         yield
     finally:
-        for one, level, bars in before:
-            one.set_verbosity(level)
+        for log, level, bars in before:
+            log.set_verbosity(level)
             if bars:
-                one.enable_progress_bar()
+                log.enable_progress_bar()

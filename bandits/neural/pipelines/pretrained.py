@@ -6,13 +6,12 @@ A run may go on elsewhere with a copy in another folder, and another model in th
 
 from __future__ import annotations
 
-import gc
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..devices import device_for, need_packages
 from ..errors import AdapterError
-from .folder import Pipeline, family_of, find, locate
+from .folder import Pipeline, expect, find, locate
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -20,10 +19,10 @@ if TYPE_CHECKING:
     from ...scheduler.settings import Settings
     from ...simulation.specs import Spec
 
-__all__ = ["Pipeline", "examine", "expect_family", "place_of", "remark"]
+__all__ = ["FAMILIES", "examine", "location_of", "remark"]
 
 LARGE = 256  # pixels on a side from which a CPU takes long
-NAMES = {
+FAMILIES = {
     "stable_diffusion": "Stable Diffusion pipeline",
     "stable_diffusion_xl": "Stable Diffusion XL pipeline",
     "stable_diffusion_3": "Stable Diffusion 3 pipeline",
@@ -33,67 +32,50 @@ NAMES = {
     "encoder": "model of text",
 }
 
-
 _examined: dict[tuple[Any, ...], Pipeline] = {}
 
 
-def examine(model: str) -> Pipeline:
-    """Look at a pipeline, once per process as long as its files stay as they are.
+def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMILIES)) -> Pipeline:
+    """Look at a model, once per process as long as its files stay as they are.
 
-    A Stable Diffusion of version 1 or 2 is loaded on the CPU, and its prompt is tried; of the others, which may not fit
-    into memory, files are read.
+    Args:
+        model: Folder, or name in the local cache of the hub.
+        weights: Digest that it must have; empty for any.
+        families: Those that it may be of.
 
     Raises:
         UsageError: A package is not installed.
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
-        AdapterError: The pipeline is there and cannot be used.
+        WeightsNotFound: There is no such model, or one with another digest. No download is tried.
+        AdapterError: The model is there and cannot be used, or is of another family.
     """
     need_packages("a pre-trained pipeline", "torch", "diffusers", "transformers")
     from . import encoder
 
-    reads = None if find(model, "model_index.json") else encoder.find_encoder(model)
-    folder = reads or locate(model)
-    files = sorted(path for path in folder.rglob("*") if path.is_file())
-    stats = [(str(path), path.stat()) for path in files]
+    of_images = find(model)
+    folder = of_images or locate(model, encoder.INDEX)
+    stats = [(path, path.stat()) for path in sorted(folder.rglob("*")) if path.is_file()]
     state = tuple((path, stat.st_size, stat.st_mtime_ns) for path, stat in stats)
     if state not in _examined:
-        _examined[state] = _look_at(folder, model) if reads is None else Pipeline(encoder.look_at(folder), "encoder")
-    return _examined[state]
+        _examined[state] = _look_at(folder) if of_images else Pipeline(encoder.digest_of(folder), "encoder")
+    pipeline = _examined[state]
+    if pipeline.family not in families:
+        needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
+        raise AdapterError(f"'{model}' holds a {FAMILIES[pipeline.family]}, and this experiment needs {needed}")
+    expect(model, pipeline.digest, weights)
+    return pipeline
 
 
-def _look_at(folder: Path, model: str) -> Pipeline:
-    """What the folder of a pipeline of images holds."""
-    from . import stable_diffusion
-    from .denoisers import ADAPTERS
+def _look_at(folder: Path) -> Pipeline:
+    from .denoisers import adapter_for
 
-    family = family_of(folder)
-    if family != "stable_diffusion":
-        try:
-            found: Pipeline = ADAPTERS[family].look_at(folder)
-            return found
-        except KeyError as error:
-            raise AdapterError(f"the pipeline at '{model}' has settings that do not say {error}") from error
-    loaded = stable_diffusion.load(model)
-    loaded.prompt("")
-    side, indices = loaded.image_shape[-1], len(loaded.schedule)
-    seen = Pipeline(loaded.digest, family, side=side, reduction=loaded.reduction, indices=indices)
-    del loaded
-    gc.collect()  # gigabytes, in cycles
-    return seen
+    try:
+        pipeline: Pipeline = adapter_for(folder).look_at(folder)
+        return pipeline
+    except KeyError as error:
+        raise AdapterError(f"the pipeline at '{folder}' has settings that do not say {error}") from error
 
 
-def expect_family(found: Pipeline, model: str, *families: str) -> None:
-    """Refuse a pipeline of another family than a trial needs.
-
-    Raises:
-        AdapterError: With both.
-    """
-    if found.family not in families:
-        needed = " or ".join(f"a {NAMES[family]}" for family in families)
-        raise AdapterError(f"'{model}' holds a {NAMES[found.family]}, and this experiment needs {needed}")
-
-
-def place_of(model: str) -> str:
+def location_of(model: str) -> str:
     """A folder by its full path, so that workers find it from wherever they are; a hub name as it is."""
     folder = Path(model).expanduser()
     return str(folder.resolve()) if folder.is_dir() else model
@@ -102,7 +84,7 @@ def place_of(model: str) -> str:
 def remark(trials: Sequence[Spec], settings: Settings) -> str | None:
     """A line for those who run a large pipeline without a GPU."""
     used = [spec.parameters for spec in trials if {"model", "size"} <= set(spec.parameters)]
-    side = max((examine(one["model"]).side_of(one["size"]) for one in used), default=0)
+    side = max((examine(values["model"]).side_of(values["size"]) for values in used), default=0)
     if side < LARGE or device_for(settings, 1.0) != "cpu":
         return None
     return (

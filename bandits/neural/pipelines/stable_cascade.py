@@ -1,10 +1,10 @@
 """Stable Cascade from a local folder: a noise model of small latents, and what turns them into images.
 
-The prior ("stage C") draws latents of 24 x 24 places for an image of 1024 pixels, told a text and the embedding of an
+The prior ("stage C") draws latents of 24 x 24 for an image of 1024 pixels, given a text and the embedding of an
 image. The decoder pipeline makes the image. Gradients do not go through it: for them the previewer, a small network
 beside the pipeline, shows roughly what latents stand for.
 
-Noise levels, and how the prior is told them, are those of the authors' sampler [1], which asks for more noise by a
+Noise levels, and the times that stand for them, are those of the authors' sampler [1], which asks for more noise by a
 ``shift`` of 2:
 
     alpha(t) = cos^2((t + s) / (1 + s) pi / 2) / cos^2(s / (1 + s) pi / 2),   alpha / (1 - alpha)  ->  that / shift^2
@@ -24,25 +24,25 @@ import torch
 from torch import Tensor
 from torch.nn import functional
 
-from ...errors import in_one_line
 from ..devices import number_type
 from ..errors import AdapterError
-from .folder import Pipeline, check_parts, digest_of, locate, open_pipeline, quiet, variant_in
+from .adapter import freeze
+from .folder import Pipeline, check_parts, digest_of, loading, locate, open_pipeline, variant_in
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
-__all__ = ["Prompt", "StableCascade", "load", "look_at", "shifted_cosine"]
+__all__ = ["Prompt", "StableCascade", "shifted_cosine"]
 
 PARTS = ("prior", "text_encoder", "tokenizer", "image_encoder", "feature_extractor", "scheduler")
 OTHERS = ("decoder", "vqgan", "previewer.safetensors")  # of the repository of the decoder
 CSD = "csd.pth"
-SIDE, REDUCTION = 1024, 128  # pixels on a side that the pipeline was made for, and of three places of its latents
+SIDE, REDUCTION = 1024, 128  # pixels on a side that the pipeline was made for, and of three entries of its latents
 S = 0.008  # of the cosine schedule
 LEAST = 1e-4  # alpha, of the authors
 
 
 class Prompt(NamedTuple):
-    """What the prior is told.
+    """What the prior gets of a text and an image.
 
     Attributes:
         words: (1, tokens, width).
@@ -65,60 +65,20 @@ def shifted_cosine(n: int = 1000, shift: float = 2.0) -> Schedule:
     return Schedule(tuple(alphas))
 
 
-def look_at(folder: Path) -> Pipeline:
-    """What the folder of a pipeline holds; its networks are not loaded.
-
-    Raises:
-        AdapterError: The pipeline lacks a part.
-    """
-    check_parts(folder, folder, PARTS)
-    for part in OTHERS:
-        if not (folder / part).exists():
-            raise AdapterError(
-                f"the pipeline at '{folder}' has no {part}. What it needs beside the prior comes with: hf download "
-                f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {OTHERS[-1]} "
-                f"--local-dir {folder}"
-            )
-    return Pipeline(digest_of(folder, (*PARTS, *OTHERS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION)
-
-
-def load(
-    model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32, **_: Any
-) -> StableCascade:
-    """Load a pipeline that lies in a folder, or by its hub name in the local cache of the hub.
-
-    Raises:
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
-        AdapterError: The pipeline is there and cannot be used.
-    """
-    folder = locate(model)
-    digest = look_at(folder).digest
-    prior = open_pipeline("StableCascadePriorPipeline", folder, model, dtype=dtype)
-    decoder = _decoder_for(prior, folder, dtype)
-    own = prior.image_encoder
-    describes = load_csd(folder / CSD, own.config).to(device) if (folder / CSD).is_file() else own
-    previewer = load_previewer(folder / OTHERS[-1])
-    return StableCascade(prior.to(device), decoder.to(device), previewer.to(device), describes, digest=digest)
-
-
 def _decoder_for(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
     """The library's decoder pipeline, which shares the prior's text encoder, as in the authors' code.
 
     The library itself does not find the class of a ``vqgan`` by its name in the index of a pipeline.
     """
-    with quiet():
+    with loading(f"the decoder in {folder}"):
         import diffusers
         from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
 
-        given = {"local_files_only": True, "torch_dtype": dtype}
-        kinds = {"decoder": diffusers.StableCascadeUNet, "vqgan": PaellaVQModel}
-        try:
-            networks = {
-                part: kind.from_pretrained(str(folder), subfolder=part, variant=variant_in(folder, part), **given)
-                for part, kind in kinds.items()
-            }
-        except Exception as error:  # whatever the library makes of files that do not fit together
-            raise AdapterError(f"the decoder in {folder} cannot be loaded: {in_one_line(error, 300)}") from error
+        options = {"local_files_only": True, "torch_dtype": dtype}
+        networks = {
+            part: kind.from_pretrained(str(folder), subfolder=part, variant=variant_in(folder, part), **options)
+            for part, kind in {"decoder": diffusers.StableCascadeUNet, "vqgan": PaellaVQModel}.items()
+        }
         shared = {"tokenizer": prior.tokenizer, "text_encoder": prior.text_encoder}
         return diffusers.StableCascadeDecoderPipeline(
             scheduler=diffusers.DDPMWuerstchenScheduler(), **shared, **networks
@@ -146,9 +106,7 @@ class StableCascade:
         self.pipeline, self.decoder, self.prior, self.digest = prior, decoder, prior.prior, digest
         self.previewer, self.describes = previewer.float(), describes.float()
         self.encoder = prior.image_encoder.float()
-        parts = (*prior.components.values(), *decoder.components.values(), self.previewer, self.describes)
-        for network in (part for part in parts if isinstance(part, torch.nn.Module)):
-            network.eval().requires_grad_(False)
+        freeze(*prior.components.values(), *decoder.components.values(), self.previewer, self.describes)
         decoder.set_progress_bar_config(disable=True)
         self.schedule = shifted_cosine()
         alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device="cpu")
@@ -156,10 +114,37 @@ class StableCascade:
         times = (alphas.sqrt() * least).acos() / (math.pi / 2) * (1 + S) - S  # when the noise would be that, unshifted
         self._times = times.to(self.prior.device)
 
+    @classmethod
+    def look_at(cls, folder: Path) -> Pipeline:
+        """What a folder holds, and its digest; refused if it lacks a part. The networks are not loaded."""
+        check_parts(folder, PARTS)
+        for part in OTHERS:
+            if not (folder / part).exists():
+                raise AdapterError(
+                    f"the pipeline at '{folder}' has no {part}. What it needs beside the prior comes with: hf download "
+                    f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {OTHERS[-1]} "
+                    f"--local-dir {folder}"
+                )
+        return Pipeline(digest_of(folder, (*PARTS, *OTHERS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION)
+
+    @classmethod
+    def load(
+        cls, model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32, **_: Any
+    ) -> StableCascade:
+        """Load a pipeline as `Adapter.load` does, with its decoder, its previewer, and CSD if that is there."""
+        folder = locate(model)
+        digest = cls.look_at(folder).digest
+        prior = open_pipeline("StableCascadePriorPipeline", folder, dtype=dtype)
+        decoder = _decoder_for(prior, folder, dtype)
+        own = prior.image_encoder
+        describes = load_csd(folder / CSD, own.config).to(device) if (folder / CSD).is_file() else own
+        previewer = load_previewer(folder / OTHERS[-1])
+        return cls(prior.to(device), decoder.to(device), previewer.to(device), describes, digest=digest)
+
     def shape(self, side: int) -> tuple[int, int, int]:
         """Shape (C, h, w) of the latents of images with so many pixels on a side."""
-        places = math.ceil(side / self.pipeline.config.resolution_multiple)
-        return self.prior.config.in_channels, places, places
+        length = math.ceil(side / self.pipeline.config.resolution_multiple)
+        return self.prior.config.in_channels, length, length
 
     @torch.no_grad()
     def prompt(self, text: str = "", image: Tensor | None = None) -> Prompt:
@@ -174,8 +159,8 @@ class StableCascade:
             raise AdapterError("Stable Cascade needs a prompt: prompt('') makes the empty one")
         own = number_type(self.prior)
         words, pooled, image = (part.to(own).expand(len(z), -1, -1) for part in cond)
-        told = {"clip_text": words, "clip_text_pooled": pooled, "clip_img": image}
-        noise: Tensor = self.prior(z.to(own), self._times[t].to(own), **told, return_dict=False)[0]
+        inputs = {"clip_text": words, "clip_text_pooled": pooled, "clip_img": image}
+        noise: Tensor = self.prior(z.to(own), self._times[t].to(own), **inputs, return_dict=False)[0]
         return noise.to(z.dtype)
 
     def style(self, x: Tensor) -> Tensor:
@@ -199,8 +184,8 @@ class StableCascade:
             generator=list(generators),
             output_type="pt",
         ).images
-        found: Tensor = 2 * images.to(z.dtype) - 1
-        return found
+        scaled: Tensor = 2 * images.to(z.dtype) - 1
+        return scaled
 
     def _embedded(self, encoder: Any, x: Tensor) -> Tensor:
         """What an encoder of CLIP makes of images: scaled to its size, and to the colours that it knows."""

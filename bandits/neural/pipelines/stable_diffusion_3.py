@@ -10,79 +10,57 @@ from torch import Tensor
 
 from ..devices import number_type
 from ..errors import AdapterError
-from .flow_pipeline import FlowPipeline
-from .folder import Pipeline, check_parts, digest_of, locate, open_pipeline, settings_of
+from .adapter import Adapter
+from .flux import time_shift
+from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 from .stable_diffusion_xl import Words
 
-__all__ = ["StableDiffusion3", "load", "look_at"]
+__all__ = ["StableDiffusion3"]
 
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 THIRD = ("text_encoder_3", "tokenizer_3")  # large, and the library does without
 
 
-def look_at(folder: Path) -> Pipeline:
-    """What the folder of a pipeline holds; its networks are not loaded.
-
-    Raises:
-        AdapterError: The pipeline lacks a part, or its networks do not fit each other.
-    """
-    check_parts(folder, folder, PARTS)
-    vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
-    if transformer["in_channels"] != vae["latent_channels"] or transformer["patch_size"] != 2:
-        raise AdapterError(
-            f"the pipeline at '{folder}' has a transformer for {transformer['in_channels']} channels in patches of "
-            f"{transformer['patch_size']}, and a VAE of {vae['latent_channels']}: expected are as many, and 2"
-        )
-    reduction = 2 ** (len(vae["block_out_channels"]) - 1)
-    most = transformer["pos_embed_max_size"] * 2 * reduction
-    side, digest = transformer["sample_size"] * reduction, digest_of(folder, (*PARTS, *THIRD))
-    return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=most)
-
-
-def load(
-    model: str | Path,
-    *,
-    device: torch.device | str = "cpu",
-    dtype: torch.dtype = torch.float32,
-    checkpointing: bool = False,
-) -> StableDiffusion3:
-    """Load a pipeline that lies in a folder, or by its hub name in the local cache of the hub.
-
-    Raises:
-        WeightsNotFound: There is no pipeline at that place. No download is tried.
-        AdapterError: The pipeline is there and cannot be used.
-    """
-    folder = locate(model)
-    digest = look_at(folder).digest
-    lacking = {part: None for part in THIRD if not (folder / part).is_dir()}
-    pipeline = open_pipeline("StableDiffusion3Pipeline", folder, model, dtype=dtype, **lacking)
-    return StableDiffusion3(pipeline.to(device), checkpointing=checkpointing, digest=digest)
-
-
-class StableDiffusion3(FlowPipeline):
+class StableDiffusion3(Adapter):
     """A rectified flow and a codec made of a ``StableDiffusion3Pipeline``."""
+
+    @classmethod
+    def look_at(cls, folder: Path) -> Pipeline:
+        """Check that transformer and VAE fit each other."""
+        check_parts(folder, PARTS)
+        vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
+        if transformer["in_channels"] != vae["latent_channels"] or transformer["patch_size"] != 2:
+            raise AdapterError(
+                f"the pipeline at '{folder}' has a transformer for {transformer['in_channels']} channels in patches of "
+                f"{transformer['patch_size']}, and a VAE of {vae['latent_channels']}: expected are as many, and 2"
+            )
+        reduction = 2 ** (len(vae["block_out_channels"]) - 1)
+        most = transformer["pos_embed_max_size"] * 2 * reduction
+        side, digest = transformer["sample_size"] * reduction, digest_of(folder, (*PARTS, *THIRD))
+        return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=most)
+
+    @classmethod
+    def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
+        """The library's pipeline, with the third text encoder if it is there, and its digest."""
+        digest = cls.look_at(folder).digest
+        lacking = {part: None for part in THIRD if not (folder / part).is_dir()}
+        return open_pipeline("StableDiffusion3Pipeline", folder, dtype=dtype, **lacking), digest
 
     @property
     def image_shape(self) -> tuple[int, int, int]:
         """Shape (C, H, W) of the images that the network was made for."""
-        side = self.transformer.config.sample_size * self.reduction // 2
+        side = self.pipeline.transformer.config.sample_size * self.reduction
         return self.vae.config.in_channels, side, side
 
     def times(self, steps: int, side: int) -> list[float]:
         """Times of a sampler for images of so many pixels on a side: the library's."""
-        from diffusers.pipelines.stable_diffusion_3.pipeline_stable_diffusion_3 import calculate_shift
-
-        scheduler, shift = self.pipeline.scheduler, {}
-        if scheduler.config.get("use_dynamic_shifting"):
-            names = {"base_image_seq_len": 256, "max_image_seq_len": 4096, "base_shift": 0.5, "max_shift": 1.16}
-            known = (scheduler.config.get(name, usual) for name, usual in names.items())
-            shift = {"mu": calculate_shift((side // self.reduction) ** 2, *known)}
-        scheduler.set_timesteps(steps, **shift)
-        found: list[float] = scheduler.sigmas.tolist()
-        return found
+        scheduler = self.pipeline.scheduler
+        mu = time_shift(scheduler, (side // (2 * self.reduction)) ** 2, max_shift=1.16)
+        scheduler.set_timesteps(steps, mu=mu if scheduler.config.get("use_dynamic_shifting") else None)
+        return list(scheduler.sigmas.tolist())
 
     def conditions(self, text: str, guidance: float) -> dict[str, Any]:
-        """What a flow is told to show a text: the weight is that of classifier-free guidance."""
+        """The arguments of a flow that shows a text: the weight is that of classifier-free guidance."""
         return {"cond": self.prompt(text), "uncond": self.prompt(""), "scale": guidance}
 
     @torch.no_grad()
@@ -95,8 +73,8 @@ class StableDiffusion3(FlowPipeline):
         """Mean of ``noise - data`` at latents y (B, C, h, w) and times t (B,), given a prompt."""
         if cond is None:
             raise AdapterError("this network needs a prompt: prompt('') makes the empty one")
-        own = number_type(self.transformer)
-        velocity: Tensor = self.transformer(
+        own = number_type(self.pipeline.transformer)
+        velocity: Tensor = self.pipeline.transformer(
             hidden_states=y.to(own),
             timestep=1000 * t.float(),
             encoder_hidden_states=cond.words.to(own).expand(len(y), -1, -1),

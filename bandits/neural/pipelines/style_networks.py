@@ -86,11 +86,11 @@ def load_csd(file: Path, config: Any) -> Any:
 
 def renamed(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The weights of CSD by the names that the library transformers gives them."""
-    found = {}
+    translated = {}
     for name, value in weights.items():
         path = name.removeprefix("module.").split(".")
         if path == ["last_layer_style"]:
-            found["visual_projection.weight"] = value.T
+            translated["visual_projection.weight"] = value.T
         if path[0] != "backbone":
             continue
         parts = [NAMES.get(part, part) for part in path[1:]]
@@ -98,7 +98,7 @@ def renamed(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
         if parts[-1].startswith("in_proj_"):  # three matrices in one
             stem, kind = own.rsplit(".in_proj_", 1)
             thirds = value.chunk(3)
-            found |= {f"{stem}.{which}_proj.{kind}": third for which, third in zip("qkv", thirds, strict=True)}
+            translated |= {f"{stem}.{which}_proj.{kind}": third for which, third in zip("qkv", thirds, strict=True)}
         else:
-            found[own] = value
-    return found
+            translated[own] = value
+    return translated

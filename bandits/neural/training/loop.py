@@ -32,7 +32,7 @@ from ..devices import computing, deterministic
 from ..errors import NumericalError, WeightsNotFound
 from ..randomness import put_back, randomness_kept, states
 from .declared import with_changes
-from .model_files import damaged, locked, read_facts, read_tensors, write_tensors
+from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
 __all__ = [
@@ -40,7 +40,6 @@ __all__ = [
     "code_of",
     "content_key",
     "data_of",
-    "digest_of",
     "is_kept",
     "kept_tensor",
     "obtain",
@@ -307,14 +306,6 @@ def _make(
     write_tensors(place.with_suffix(".safetensors"), dict(model.state_dict()), {"recipe": recipe.name})
     write_whole(place.with_suffix(".json"), json.dumps(facts, indent=2).encode())
     checkpoint.unlink(missing_ok=True)
-
-
-def digest_of(model: nn.Module) -> str:
-    """Hash of a model's weights."""
-    digest = hashlib.sha256()
-    for name, tensor in sorted(model.state_dict().items()):
-        digest.update(name.encode() + np.ascontiguousarray(tensor.cpu().numpy()).tobytes())
-    return digest.hexdigest()[:16]
 
 
 def _save(

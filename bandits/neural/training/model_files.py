@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from torch import Tensor
+import numpy as np
+from torch import Tensor, nn
 
 from ...errors import UsageError, in_one_line
 from ...store.cache import write_whole
 from ..errors import WeightsNotFound
 
-__all__ = ["damaged", "locked", "read_facts", "read_tensors", "write_tensors"]
+__all__ = ["damaged", "digest_of", "locked", "read_facts", "read_tensors", "write_tensors"]
 
 
 def write_tensors(path: Path, tensors: Mapping[str, Tensor], said: Mapping[str, str]) -> None:
@@ -51,6 +53,14 @@ def read_facts(path: Path) -> dict[str, Any]:
         return facts
     except (OSError, ValueError) as error:
         raise damaged(path, in_one_line(error)) from error
+
+
+def digest_of(model: nn.Module) -> str:
+    """Hash of a model's weights."""
+    digest = hashlib.sha256()
+    for name, tensor in sorted(model.state_dict().items()):
+        digest.update(name.encode() + np.ascontiguousarray(tensor.cpu().numpy()).tobytes())
+    return digest.hexdigest()[:16]
 
 
 def damaged(path: Path, why: str) -> WeightsNotFound:

@@ -1,0 +1,107 @@
+"""What the adapters of all families of pipelines share: how they are loaded, frozen networks, and the codec."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, Self
+
+import torch
+from torch import Tensor, nn
+
+from ..devices import number_type
+from ..errors import AdapterError
+from .folder import Pipeline, locate
+
+__all__ = ["Adapter", "freeze"]
+
+
+class Adapter:
+    """A pipeline of diffusers behind the interfaces of samplers. Its codec is the pipeline's VAE.
+
+    Latents (B, C, h, w) and images are float32; networks of another type are fed and read in theirs. The networks are
+    frozen: gradients flow through the latents alone.
+
+    Args:
+        pipeline: With its networks and scheduler; only ``prompt`` needs tokenizers and text encoders.
+        checkpointing: Trade time for memory in gradients through the networks.
+        digest: Hash of what was loaded, if that is known.
+    """
+
+    def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
+        parts = pipeline.components
+        self.pipeline, self.vae, self.digest = pipeline, parts.get("vae"), digest
+        freeze(*parts.values())
+        if checkpointing:
+            for name in parts.keys() & {"unet", "transformer", "vae"}:
+                parts[name].enable_gradient_checkpointing()
+
+    @classmethod
+    def look_at(cls, folder: Path) -> Pipeline:
+        """What a folder holds, as far as possible from its settings: the networks may not fit into memory.
+
+        Raises:
+            AdapterError: The pipeline lacks a part, or its networks do not fit each other or this adapter.
+        """
+        raise NotImplementedError
+
+    @classmethod
+    def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
+        """The library's pipeline on the CPU, checked, and its digest."""
+        raise NotImplementedError
+
+    @classmethod
+    def load(
+        cls,
+        model: str | Path,
+        *,
+        device: torch.device | str = "cpu",
+        dtype: torch.dtype = torch.float32,
+        checkpointing: bool = False,
+    ) -> Self:
+        """Load a pipeline from a folder that ``save_pretrained`` wrote, or by its name in the local cache of the hub.
+
+        Raises:
+            WeightsNotFound: There is no such pipeline. No download is tried.
+            AdapterError: The pipeline is there and cannot be used.
+        """
+        pipeline, digest = cls.open(locate(model), dtype)
+        return cls(pipeline.to(device), checkpointing=checkpointing, digest=digest)
+
+    @property
+    def reduction(self) -> int:
+        """How many times longer the side of an image is than that of its latents."""
+        return int(2 ** (len(self.vae.config.block_out_channels) - 1))
+
+    @property
+    def shift(self) -> float:
+        """What is taken from the VAE's latents before they are scaled."""
+        return self.vae.config.shift_factor or 0.0
+
+    def encode(self, x: Tensor) -> Tensor:
+        """Latents (B, C, h, w) of images (B, 3, H, W) in [-1, 1]: the mode of the VAE's posterior, scaled.
+
+        The authors' code of PSLD samples instead; the mode keeps the gluing term deterministic.
+        """
+        mode = self.vae.encode(x.to(number_type(self.vae))).latent_dist.mode().to(x.dtype)
+        z: Tensor = (mode - self.shift) * self.vae.config.scaling_factor
+        return z
+
+    def decode(self, z: Tensor) -> Tensor:
+        """Images (B, 3, H, W) of latents, not clamped: a clamp would stop the gradient."""
+        plain = z / self.vae.config.scaling_factor + self.shift
+        image: Tensor = self.vae.decode(plain.to(number_type(self.vae)), return_dict=False)[0].to(z.dtype)
+        return image
+
+    def _need_for_prompts(self, *parts: str, otherwise: str = "") -> None:
+        for part in parts:
+            if getattr(self.pipeline, part, None) is None:
+                raise AdapterError(
+                    f"this pipeline has no {part}, which prompts need, the empty one, too: add it{otherwise}"
+                )
+
+
+def freeze(*parts: Any) -> None:
+    """Set those parts of a pipeline that are networks to evaluation, without gradients for their weights."""
+    for part in parts:
+        if isinstance(part, nn.Module):
+            part.eval().requires_grad_(False)
