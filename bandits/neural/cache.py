@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable
 from typing import Any, TypeVar
@@ -11,9 +12,11 @@ from torch import Tensor, nn
 
 from .randomness import randomness_kept
 
-__all__ = ["ModelCache", "size_of"]
+__all__ = ["ModelCache", "forget_models", "holds_models", "models_on", "size_of"]
 
 T = TypeVar("T")
+
+_caches: dict[str, ModelCache] = {}  # by type of device
 
 
 class ModelCache:
@@ -35,19 +38,17 @@ class ModelCache:
         ``to``, ``eval`` and ``requires_grad_``, as a `torch.nn.Module` has, is moved, set to evaluation and frozen.
         """
         full_key = (key, str(device))
-        if full_key in self._models:
-            self._models.move_to_end(full_key)
-            kept: T = self._models[full_key]
-            return kept
-        with randomness_kept(device, seed=0):
-            model: T = _ready(load(), device)
-        self._models[full_key] = model
-        while len(self._models) > 1 and self.held > self.limit:
-            self._models.popitem(last=False)
+        if full_key not in self._models:
+            with randomness_kept(device, seed=0):
+                self._models[full_key] = _ready(load(), device)
+            while len(self._models) > 1 and self.held > self.limit:
+                self._models.popitem(last=False)
+        self._models.move_to_end(full_key)
+        model: T = self._models[full_key]
         return model
 
     def __len__(self) -> int:
-        """How many there are."""
+        """Number of models."""
         return len(self._models)
 
     @property
@@ -56,8 +57,31 @@ class ModelCache:
         return size_of(list(self._models.values()))
 
     def clear(self) -> None:
-        """Forget all."""
+        """Forget all models."""
         self._models.clear()
+
+
+def models_on(device: torch.device, share: float) -> ModelCache:
+    """The cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
+    if device.type not in _caches:
+        limit = 2 * 2**30
+        if device.type == "cuda":
+            limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
+        _caches[device.type] = ModelCache(limit)
+    return _caches[device.type]
+
+
+def holds_models() -> bool:
+    """Whether `forget_models` would free any memory."""
+    return any(map(len, _caches.values()))
+
+
+def forget_models() -> None:
+    """Drop all models of this process, and give their memory back."""
+    while _caches:
+        _caches.popitem()[1].clear()  # batches that are done still hold the cache
+    gc.collect()
+    torch.cuda.empty_cache()  # does nothing where no GPU was used
 
 
 def size_of(model: Any, _seen: set[int] | None = None) -> int:
@@ -83,7 +107,8 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
 def _ready(model: Any, device: torch.device) -> Any:
     if hasattr(model, "to"):
         model = model.to(device)
-    for call in (getattr(model, "eval", None), getattr(model, "requires_grad_", None)):
-        if callable(call) and not isinstance(model, Tensor):
-            call(False) if call.__name__ == "requires_grad_" else call()
+    if callable(getattr(model, "eval", None)):
+        model.eval()
+    if callable(getattr(model, "requires_grad_", None)) and not isinstance(model, Tensor):
+        model.requires_grad_(False)
     return model

@@ -13,7 +13,6 @@ from .trial_cells import TrainingCell, TrialCell, properties_of
 
 __all__ = ["describe"]
 
-
 _CELLS = pa.schema(
     [
         ("cell", pa.string()),
@@ -23,12 +22,7 @@ _CELLS = pa.schema(
         ("parameters", pa.string()),
         ("replications", pa.int64()),
         ("seed", pa.string()),
-        ("larger_is_better", pa.list_(pa.string())),
-        ("smaller_is_better", pa.list_(pa.string())),
-        ("counts", pa.list_(pa.string())),
-        ("headline", pa.list_(pa.string())),
-        ("pooled", pa.list_(pa.string())),
-        ("task", pa.list_(pa.string())),
+        *((name, pa.list_(pa.string())) for name in LISTS),
         ("items", pa.int64()),
         ("networks", pa.int64()),
         ("control", pa.bool_()),
@@ -46,9 +40,9 @@ def describe(cells: Sequence[TrialCell | TrainingCell]) -> tuple[list[dict[str, 
 def _row(cell: TrialCell | TrainingCell) -> dict[str, Any]:
     common = {"cell": cell.key, "trial": cell.label, "replications": cell.replications, "seed": str(cell.seed)}
     if isinstance(cell, TrialCell):
-        said = properties_of(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
+        properties = properties_of(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
         parameters = json.dumps(cell.trial.declared)
-        return common | {"kind": "trial", "trial_name": cell.trial.name, "parameters": parameters} | said
+        return common | {"kind": "trial", "trial_name": cell.trial.name, "parameters": parameters} | properties
     training = cell.training
     parameters = json.dumps(training.parameters)
     own = {"kind": "training", "trial_name": training.recipe, "parameters": parameters}

@@ -1,4 +1,4 @@
-"""Checkpoints inside a trial: what a batch goes on from whose process was killed.
+"""Checkpoints inside a trial: if its process is killed, a batch goes on from the last one.
 
 They lie in the folder of caches, `bandits.store.cache.cache_folder`, until their batch is finished. A batch
 finds only what the same trial, with the same code, left on the same kind of device with the same torch.
@@ -39,12 +39,12 @@ class Checkpoint:
     Args:
         cell: What is run.
         first: First replication of the batch.
-        count: Number of its replications.
+        size: Number of its replications.
         device: Where it computes.
     """
 
-    def __init__(self, cell: TrialCell, first: int, count: int, device: torch.device) -> None:
-        identity = [cell.key, first, count, describe(device), torch.__version__, _code(cell)]
+    def __init__(self, cell: TrialCell, first: int, size: int, device: torch.device) -> None:
+        identity = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
         self._device, self._next, self._tried = device, 0.0, False
@@ -107,6 +107,8 @@ def _code(cell: TrialCell) -> str:
     """The file that defines the trial, and plug-ins with what they import; or all code that is not the package's."""
     target = lookup("trial", cell.trial.name).target
     try:
-        return Path(inspect.getfile(target)).read_text(encoding="utf-8") + "".join(one.module for one in plugins())
+        return Path(inspect.getfile(target)).read_text(encoding="utf-8") + "".join(
+            plugin.module for plugin in plugins()
+        )
     except (OSError, TypeError):
         return user_code().state

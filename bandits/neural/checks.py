@@ -141,9 +141,9 @@ def finite(field: str, values: Tensor) -> None:
     """
     bad = ~values.isfinite()
     if bool(bad.any()):
-        place = ", ".join(str(int(i)) for i in bad.nonzero()[0])
+        index = ", ".join(str(int(i)) for i in bad.nonzero()[0])
         raise RangeError(
-            f"{field}[{place}] = {values[bad][0].item()} is not finite: leave such rows out, or repair them"
+            f"{field}[{index}] = {values[bad][0].item()} is not finite: leave such rows out, or repair them"
         )
 
 

@@ -71,7 +71,7 @@ class AdapterError(BadParameter):
 
 
 class WeightsNotFound(BadParameter):
-    """No folder of weights at the place named."""
+    """There are no weights under that name, or others than expected."""
 
 
 class ProjectionError(PlayError):

@@ -14,9 +14,8 @@ and logs metrics. A replication is a seed: its results depend only on (seed, rep
 from __future__ import annotations
 
 import dataclasses
-import json
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -27,7 +26,7 @@ from ..protocol import method
 from ..registry import entries
 from ..simulation.cell import LeftOut
 from ..simulation.sizes import MAX_REPLICATIONS, declared, whole
-from ..simulation.specs import Spec, alike, only_known, written
+from ..simulation.specs import Spec, alike, key_of, only_known, written
 from ..simulation.sweeps import table
 from . import NOISE_VERSION
 from .trial_cells import Training, TrainingCell, TrialCell, properties_of
@@ -126,12 +125,13 @@ class NeuralExperiment:
             BadParameter: The target is not in this experiment, there is no value, or a row does not have one value for
                 each parameter.
         """
-        if isinstance(values, str) or not isinstance(values, Sequence) or not values:
+        listed = [] if isinstance(values, str) or not isinstance(values, Iterable) else list(values)
+        if not listed:
             raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
-        return self._with_rows(table([one.strip() for one in target.split(",")], values))
+        return self._with_rows(table([name.strip() for name in target.split(",")], listed))
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> NeuralExperiment:
-        """Put each trial that the targets name in place of itself, once with the values of each row."""
+        """Replace each trial that the targets name by one trial for each row of values."""
         for target in rows[0]:
             name, dot, parameter = target.partition(".")
             if not dot or not parameter.isidentifier():
@@ -142,13 +142,9 @@ class NeuralExperiment:
                 raise BadParameter(f"no trial of this experiment has the parameter '{parameter}'")
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
-            """With the values; those that differed in these parameters alone are one then."""
-            found = (
-                spec.with_parameters(**own) if (own := _meant(row, spec)) else spec for spec in specs for row in rows
-            )
-            return list(
-                {json.dumps([one.name, written(one.parameters)], sort_keys=True): one for one in found}.values()
-            )
+            """With the values; those that differed in these parameters alone become one."""
+            new = [_with_values(spec, row) for spec in specs for row in rows]
+            return list({key_of({spec.name: written(spec.parameters)}): spec for spec in new}.values())
 
         chosen = {name: changed(getattr(self, name)) if len(rows) == 1 else () for name in _CHOSEN}
         return self.replace(trials=changed(self.trials), **chosen)
@@ -159,15 +155,15 @@ class NeuralExperiment:
         Raises:
             BadParameter: No trial uses a pre-trained model.
         """
-        if not any(_has(spec, "model") and _has(spec, "weights") for spec in self.trials):
+        if not any(spec.takes("model") and spec.takes("weights") for spec in self.trials):
             raise BadParameter(f"no trial of '{self.name}' uses a pre-trained model")
         return self.placed(model=model, weights=weights)
 
     def takes(self, parameter: str) -> bool:
         """Whether a trial has this parameter."""
-        return any(_has(spec, parameter) for spec in self.trials)
+        return any(spec.takes(parameter) for spec in self.trials)
 
-    def placed(self, **places: str) -> NeuralExperiment:
+    def placed(self, **paths: str) -> NeuralExperiment:
         """Return a copy whose trials find their data or model elsewhere, as in ``placed(images="FOLDER")``.
 
         Titles do not mention it: it is the same for all.
@@ -175,15 +171,13 @@ class NeuralExperiment:
         Raises:
             BadParameter: No trial has such a parameter.
         """
-        for name in places:
+        for name in paths:
             if not self.takes(name):
                 raise BadParameter(f"no trial of this experiment has the parameter '{name}'")
 
         def put(specs: Sequence[Spec]) -> list[Spec]:
             return [
-                dataclasses.replace(spec, given={**spec.given, **places})
-                if all(_has(spec, n) for n in places)
-                else spec
+                dataclasses.replace(spec, given={**spec.given, **paths}) if all(map(spec.takes, paths)) else spec
                 for spec in specs
             ]
 
@@ -209,13 +203,13 @@ class NeuralExperiment:
         return chosen.on(location_of(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
-        """Return a copy with new places for the pipeline, and for images or text. They must hold the same.
+        """Return a copy with new paths for the pipeline, and for images or text. They must hold the same.
 
         Raises:
             BadParameter: No trial uses a pipeline, or such data.
             WeightsNotFound: The folder contains another pipeline.
         """
-        placed = self.placed(**{name: str(Path(place).absolute()) for name, place in data.items()})
+        placed = self.placed(**{name: str(Path(path).absolute()) for name, path in data.items()})
         if model is None:
             return placed
         from .pipelines.pretrained import examine, location_of
@@ -227,19 +221,19 @@ class NeuralExperiment:
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
         sizes = {size: declared[size] for size in ("replications", "seed")}
-        versions, places = [self], {}
+        versions, paths = [self], {}
         for name, digest in {"model": "weights", "images": "images_digest", "text": "text_digest"}.items():
             used = next((spec["parameters"] for spec in declared["trials"] if spec["parameters"].get(digest)), None)
             if used is None:
                 continue
-            places[name] = used[name]
+            paths[name] = used[name]
             if name == "model" and self.pretrained is not None:
-                versions = [one for one in (self.pretrained, self.on_pixels) if one]
-            versions = [one.placed(**{name: used[name], digest: used[digest]}) for one in versions]
+                versions = [version for version in (self.pretrained, self.on_pixels) if version]
+            versions = [version.placed(**{name: used[name], digest: used[digest]}) for version in versions]
         for full in versions:
             for size, version in (("full", full), ("smoke", full.smoked())):
                 if alike(version.replace(**sizes).as_json()["trials"], declared["trials"]):
-                    return places | {size: True} | sizes
+                    return paths | {size: True} | sizes
         return None
 
     def plan(self, *, lenient: bool = False) -> tuple[list[TrialCell | TrainingCell], list[LeftOut]]:
@@ -345,7 +339,7 @@ class NeuralExperiment:
         """Read the output of `as_json`."""
         fields: dict[str, Any] = {name: data[name] for name in ("name", "summary", "replications", "seed", "keep")}
         only_known(data, (*fields, "kind", "trials", *_CHOSEN, "claim"), "the experiment")
-        for name in ("trials", *_CHOSEN):  # older runs have no claim, and no trials that it is about
+        for name in ("trials", *_CHOSEN):  # a run's file may lack the claim, and the trials that it is about
             fields[name] = [Spec.from_json("trial", spec) for spec in data.get(name, ())]
         return NeuralExperiment(**fields, claim=data.get("claim", ""))
 
@@ -354,11 +348,8 @@ _CHOSEN = ("against", "about")  # some of the trials
 _SMOKED = ("replications", "trials", "seed", "keep", *_CHOSEN)
 
 
-def _has(spec: Spec, parameter: str) -> bool:
-    return spec.takes(parameter)
-
-
-def _meant(row: Mapping[str, Any], spec: Spec) -> dict[str, Any]:
-    """The values for this trial, of those by ``name.parameter`` or ``*.parameter``."""
+def _with_values(spec: Spec, row: Mapping[str, Any]) -> Spec:
+    """The trial with those values of a row that are meant for it, by ``name.parameter`` or ``*.parameter``."""
     targets = {target: target.partition(".")[::2] for target in row}
-    return {p: row[t] for t, (name, p) in targets.items() if name == spec.name or (name == "*" and _has(spec, p))}
+    own = {p: row[t] for t, (name, p) in targets.items() if name == spec.name or (name == "*" and spec.takes(p))}
+    return spec.with_parameters(**own) if own else spec

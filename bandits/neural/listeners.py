@@ -18,11 +18,11 @@ if TYPE_CHECKING:
     from ..numerics.arrays import FloatArray
     from .batch import Batch
 
-__all__ = ["Telling"]
+__all__ = ["Listeners"]
 
 
-class Telling:
-    """Tells every listener; one that breaks hears no more, and the run goes on.
+class Listeners:
+    """Calls every registered listener; one that breaks hears no more, and the run goes on.
 
     Args:
         notes: Where to write down that one broke.

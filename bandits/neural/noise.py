@@ -37,7 +37,7 @@ class Noise:
         salt: Sequence[int | str] = (),
     ) -> None:
         self.device, self.dtype = torch.device(device), dtype
-        words = [_word(one) for one in salt]
+        words = [_word(part) for part in salt]
         self._generators = [np.random.Generator(np.random.PCG64([seed, i, *words])) for i in samples]
 
     def __len__(self) -> int:
@@ -46,17 +46,12 @@ class Noise:
 
     def normal(self, *shape: int) -> Tensor:
         """Standard normal draws, (B, *shape)."""
-        draws, moved = self._room(shape)
-        for generator, row in zip(self._generators, draws, strict=True):
-            generator.standard_normal(out=row)
-        return moved()
+        return self._draw(np.random.Generator.standard_normal, shape)
 
     def uniform(self, *shape: int) -> Tensor:
         """Draws from [0, 1), (B, *shape)."""
-        draws, moved = self._room(shape)
-        for generator, row in zip(self._generators, draws, strict=True):
-            generator.random(out=row)
-        return moved().clamp_(max=1 - torch.finfo(self.dtype).eps / 2)  # rounded, one in 2^25 would be 1
+        draws = self._draw(np.random.Generator.random, shape)
+        return draws.clamp_(max=1 - torch.finfo(self.dtype).eps / 2)  # rounded, one in 2^25 would be 1
 
     def permutation(self, n: int) -> Tensor:
         """A random order of 0 .. n-1 for each sample, int64 (B, n)."""
@@ -67,16 +62,16 @@ class Noise:
         """A seed for each sample, for what draws by itself, such as torch's own generator."""
         return [int(generator.integers(2**63)) for generator in self._generators]
 
-    def _room(self, shape: tuple[int, ...]) -> tuple[np.ndarray, Callable[[], Tensor]]:
-        """Where to draw, (B, numbers), and what then brings it to the device, its type and (B, *shape).
+    def _draw(self, fill: Callable[..., object], shape: tuple[int, ...]) -> Tensor:
+        """Draw float64 by a method of the generators, and bring it to the device and the dtype, (B, *shape).
 
-        A GPU fetches it from locked memory while the host goes on. What it is rounded to is decided there, for the host
-        would have to wait for a copy of its own.
+        A GPU fetches it from locked memory while the host goes on, and rounds it: the host would wait for its own copy.
         """
-        room = torch.empty(
-            (len(self), *shape), dtype=torch.float64, device="cpu", pin_memory=self.device.type == "cuda"
-        )
-        return room.reshape(len(self), -1).numpy(), lambda: room.to(self.device, non_blocking=True).to(self.dtype)
+        pinned = self.device.type == "cuda"
+        draws = torch.empty((len(self), *shape), dtype=torch.float64, device="cpu", pin_memory=pinned)
+        for generator, row in zip(self._generators, draws.reshape(len(self), -1).numpy(), strict=True):
+            fill(generator, out=row)
+        return draws.to(self.device, non_blocking=True).to(self.dtype)
 
 
 def _word(salt: int | str) -> int:

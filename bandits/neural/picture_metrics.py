@@ -67,14 +67,14 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     compare = _lpips() if judge == "lpips" else _kid(_inception() if judge == "inception" else _features_of(judge))
     rows = []
     for facts in log.trials:
-        kept = log.kept(facts)
-        made, real = (next((kept[name] for name in names if name in kept), {}) for names in (MADE, REAL))
+        tensors = log.kept(facts)
+        made, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
         both = sorted(made.keys() & real.keys())
         if len(both) < FEWEST or made[both[0]].ndim != 3:
             continue
-        found = mean_interval(compare(*(np.stack([_levels(part[r]) for r in both]) for part in (made, real))))
+        interval = mean_interval(compare(*(np.stack([_levels(part[r]) for r in both]) for part in (made, real))))
         metric = "lpips" if judge == "lpips" else "kid"
-        rows.append((facts.trial, metric, float(found.mean), float(found.low), float(found.high), len(both)))
+        rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(both)))
     if not rows:
         raise NotLogged(
             f"no trial of this run kept {FEWEST} pictures and their real counterparts: 'bandits run ... --keep 100' "
@@ -132,10 +132,10 @@ def _features_of(model: str) -> Callable[[Images], FloatArray]:
 
     @torch.no_grad()
     def features(images: Images) -> FloatArray:
-        found = network(**prepare(list(images), return_tensors="pt"))
-        if getattr(found, "pooler_output", None) is None:
+        output = network(**prepare(list(images), return_tensors="pt"))
+        if getattr(output, "pooler_output", None) is None:
             raise AdapterError(f"the model at '{model}' has no features of whole pictures: try facebook/dinov2-small")
-        pooled: FloatArray = found.pooler_output.flatten(1).numpy()
+        pooled: FloatArray = output.pooler_output.flatten(1).numpy()
         return pooled
 
     return features
@@ -162,8 +162,8 @@ def _lpips() -> Callable[[Images, Images], FloatArray]:
         pairs = [torch.from_numpy(images).float() / 255 for images in (made, real)]
         if made.shape[-1] < SMALLEST:
             pairs = [interpolate(images, SMALLEST) for images in pairs]
-        found: FloatArray = lpips(*pairs, net_type="alex", reduction="none", normalize=True).double().numpy()
-        return found
+        distances: FloatArray = lpips(*pairs, net_type="alex", reduction="none", normalize=True).double().numpy()
+        return distances
 
     return compare
 
@@ -180,10 +180,10 @@ def _weights_of(judge: str) -> Path:
     for name in ("torchmetrics", package):
         if find_spec(name) is None:
             raise UsageError(f"--judge {judge} needs {name}: pip install {name.replace('_', '-')}")
-    place = Path(torch.hub.get_dir(), "checkpoints", address.rsplit("/", 1)[1])
-    if not place.is_file():
-        raise UsageError(f"--judge {judge} needs the file {place}: download it from {address}")
-    return place
+    path = Path(torch.hub.get_dir(), "checkpoints", address.rsplit("/", 1)[1])
+    if not path.is_file():
+        raise UsageError(f"--judge {judge} needs the file {path}: download it from {address}")
+    return path
 
 
 def _levels(picture: NDArray[Any]) -> Images:

@@ -32,7 +32,7 @@ def states(device: torch.device) -> tuple[list[Tensor], str]:
 
 
 def put_back(generators: Sequence[Tensor], text: str | None) -> None:
-    """Go on from `states`, as far as they are known, which older checkpoints do not hold, and as there are GPUs."""
+    """Go on from `states`, for the GPUs that there are. Generators that a checkpoint lacks stay as they are."""
     for on_cpu in generators[:1]:
         torch.set_rng_state(on_cpu)
     for i, on_gpu in enumerate(generators[1 : 1 + torch.cuda.device_count()]):

@@ -113,6 +113,7 @@ class TrialCell:
     keep: int = 0
     reference: bool = False
     claimed: bool = False
+    replays: ClassVar[bool] = True
 
     @property
     def label(self) -> str:
@@ -123,12 +124,10 @@ class TrialCell:
     def key(self) -> str:
         """Hash of what the cell is: a letter and 15 hexadecimal digits."""
         name, parameters, *version = self.trial.identity
-        for place, content in getattr(lookup("trial", self.trial.name).target, "where", {}).items():
+        for location, content in self.attribute("where", {}).items():
             if parameters.get(content):
-                parameters.pop(place, None)
+                parameters.pop(location, None)
         return key_of({"trial": [name, parameters, *version], "seed": self.seed, "noise": NOISE_VERSION})
-
-    replays: ClassVar[bool] = True
 
     @property
     def names(self) -> dict[str, str]:
@@ -140,26 +139,29 @@ class TrialCell:
         """The models that the trial needs.
 
         Raises:
-            UsageError: It asks for what is no training, for a recipe or a setting that there is not, or breaks.
+            UsageError: Its ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
         """
         needs = method(self.trial.build(), "needs")
         try:
-            needed = [TrainingCell(training).checked() for training in needs()] if needs else []
+            return [TrainingCell(training).checked() for training in needs()] if needs else []
         except BanditsError as error:
             raise type(error)(f"trial {self.label} needs a model, but {error}") from error
         except (Exception, SystemExit) as error:
             raise BadParameter(f"trial {self.label}: needs() breaks: {in_one_line(error)}") from error
-        return needed
 
     @property
     def gpus(self) -> float:
         """GPUs that the trial needs."""
-        return float(getattr(lookup("trial", self.trial.name).target, "gpus", 0.0))
+        return float(self.attribute("gpus", 0.0))
 
     @property
     def libraries(self) -> tuple[str, ...]:
         """Packages besides torch that affect the last digits."""
-        return tuple(getattr(lookup("trial", self.trial.name).target, "libraries", ()))
+        return tuple(self.attribute("libraries", ()))
+
+    def attribute(self, name: str, default: Any) -> Any:
+        """Return a class attribute of the trial; `bandits.neural.batch.Trial` lists them."""
+        return getattr(lookup("trial", self.trial.name).target, name, default)
 
 
 _OWN = ("items", "networks", "control")
@@ -169,7 +171,7 @@ def properties_of(trial: Spec) -> dict[str, Any]:
     """Everything that the class of a trial declares, with "control"; "items" and "networks" where it says so.
 
     Raises:
-        BadParameter: Something is not of its kind, or names a parameter that there is not.
+        BadParameter: An attribute has the wrong type, or names an unknown parameter.
     """
     target, where = lookup("trial", trial.name).target, f"the class of trial '{trial.name}':"
     built = trial.build()
@@ -177,19 +179,19 @@ def properties_of(trial: Spec) -> dict[str, Any]:
         own = {name: getattr(built, name) for name in (*LISTS, *_OWN) if hasattr(target, name)}
     except Exception as error:
         raise BadParameter(f"{where} what it says of itself breaks: {in_one_line(error)}") from error
-    said: dict[str, Any] = {name: _names(where, name, own.pop(name, ())) for name in LISTS}
+    lists: dict[str, Any] = {name: _names(where, name, own.pop(name, ())) for name in LISTS}
     for name in ("pooled", "task"):
-        if unknown := [one for one in said[name] if one not in trial.parameters]:
+        if unknown := [parameter for parameter in lists[name] if parameter not in trial.parameters]:
             hint = did_you_mean(unknown[0], trial.parameters)
             raise BadParameter(f"{where} {name} names '{unknown[0]}', which is no parameter of it.{hint}")
-    for one, other in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
-        if both := set(said[one]) & set(said[other]):
-            raise BadParameter(f"{where} '{min(both)}' stands in {one} and in {other}: leave it in one of them")
+    for first, second in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
+        if both := set(lists[first]) & set(lists[second]):
+            raise BadParameter(f"{where} '{min(both)}' stands in {first} and in {second}: leave it in one of them")
     for name in ("items", "networks"):
         if own.get(name) is not None:
             checks.at_least(f"{where} {name}", own[name], 1)
     checks.yes_or_no(f"{where} control", own.setdefault("control", False))
-    return said | own
+    return lists | own
 
 
 def _names(where: str, field: str, names: Any) -> list[str]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from importlib import metadata
@@ -19,28 +20,25 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import BanditsError, PlayError, in_one_line
-from ..registry import lookup
 from ..scheduler.calls import hearing
 from ..scheduler.jobs import CellJob, Estimate, Output
 from ..scheduler.replay import Replayed, compare_rows
 from ..store.run_folder import SCHEMA, facts_of
 from .devices import computing, describe, deterministic, torch_device
+from .listeners import Listeners
 from .trial_cells import TrialCell
 
 if TYPE_CHECKING:
     from .batch import Batch
-    from .cache import ModelCache
-    from .listeners import Telling
 
 __all__ = ["AT_ONCE", "TOLERANCE", "TrialJob"]
 
-AT_ONCE = 64  # replications per batch of a trial that does not say
+AT_ONCE = 64  # replications per batch of a trial that declares none
 TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch
 _GUESS_S = 1.0  # per replication, where a trial has no pilot
 _QUICK_S = 1.0  # a batch that takes less is run twice, once for each trial that is not the package's
 
 _fits: dict[str, int] = {}  # by job: the size of batch that was left after halving, in this process
-_models: dict[str, ModelCache] = {}  # by device
 _repeated: set[str] = set()  # names of the trials that this process has run twice
 
 
@@ -72,7 +70,7 @@ class TrialJob(CellJob):
     @cached_property
     def at_once(self) -> int:
         """Replications per batch."""
-        declared = getattr(lookup("trial", self.cell.trial.name).target, "at_once", AT_ONCE)
+        declared = self.cell.attribute("at_once", AT_ONCE)
         return max(1, int(declared) if self.batch is None else self.batch)
 
     @property
@@ -93,31 +91,29 @@ class TrialJob(CellJob):
     def estimate(self) -> Estimate:
         """Time one batch of the trial's pilot, and scale it up."""
         seconds = None
-        try:
+        with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
             seconds = self._seconds()
-        except (Exception, SystemExit):  # no GPU here but in the cluster, or a trial that breaks: the run says how
-            pass
-        finally:
-            if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
-                _models.clear()
-                _free(self.device)
+        if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
+            from .cache import forget_models
+
+            forget_models()
         known = seconds is not None
         return Estimate(seconds or _GUESS_S, rows=256, chunk=self.at_once, grain=self.at_once, measured=known)
 
     def _seconds(self) -> float | None:
         """Seconds per replication; None for a trial without a pilot."""
-        pilot = getattr(lookup("trial", self.cell.trial.name).target, "pilot", None)
+        pilot = self.cell.attribute("pilot", None)
         if not pilot:
             return None
         full = self.cell.trial.parameters
         less = {name: min(value, full[name]) for name, value in pilot.items()}
         ratio = float(np.prod([full[name] / value for name, value in less.items()]))
         small = replace(self, cell=replace(self.cell, trial=self.cell.trial.with_parameters(**less), keep=0))
-        count = min(self.at_once, self.replications)
+        size = min(self.at_once, self.replications)
         small._run([(0, 1)])  # loads models and compiles
         start = time.perf_counter()
-        small._run([(0, count)])
-        return max(time.perf_counter() - start, 1e-6) * ratio / count
+        small._run([(0, size)])
+        return max(time.perf_counter() - start, 1e-6) * ratio / size
 
     def run(self, first: int, count: int) -> Output:
         """Run replications ``first .. first + count - 1``, batch by batch.
@@ -131,23 +127,21 @@ class TrialJob(CellJob):
         return self._run(_grid(first, count, self.at_once), live=True)
 
     def _run(self, ranges: Iterable[tuple[int, int]], *, live: bool = False) -> Output:
-        """Run batches, given as (first, count); live ones keep checkpoints and tell listeners."""
+        """Run batches, given as (first, size); live ones write checkpoints and call listeners."""
         import torch
-
-        from .listeners import Telling
 
         device = torch_device(self.device)
         batches: list[Batch] = []
         notes: list[str] = []
-        tell = Telling(notes) if live else None
+        listeners = Listeners(notes) if live else None
         with computing(device, self.gpus):
-            with hearing() as said:
+            with hearing() as warned:
                 for start, size in ranges:
                     begun = time.perf_counter()
-                    batches += self._halving(start, size, notes, tell)
+                    batches += self._halving(start, size, notes, listeners)
                     if live and time.perf_counter() - begun < _QUICK_S:
                         notes += self._twice(batches[-1])
-            notes += [f"{self.label}: {line}" for line in said]
+            notes += [f"{self.label}: {line}" for line in warned]
             facts: dict[str, Any] = {
                 "device": describe(device),
                 "torch": str(torch.__version__),
@@ -157,7 +151,7 @@ class TrialJob(CellJob):
             }
         if self.cell.libraries:
             facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
-        return Output(_rows(batches), _kept(batches, self.cell.keep), facts)
+        return Output(_rows(batches), _tensors(batches, self.cell.keep), facts)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Run the batch that holds a replication again, and compare its rows.
@@ -165,15 +159,15 @@ class TrialJob(CellJob):
         To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere.
         """
         then = facts_of(logged)
-        now = self._run([(first, count) for first, count in then["batches"] if first <= replication < first + count])
+        now = self._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
         used, here = _by_digest(then["weights"]), _by_digest(now.facts["weights"])
         if not here.keys() <= used.keys():  # other batches may have used more
             lacking = ", ".join(sorted(used[digest] for digest in used.keys() - here.keys()))
             return Replayed(False, why=f"the weights here are others than those used then ({lacking})")
-        same_place = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
+        same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
         mine = pc.equal(now.rows["replication"], replication)
         rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
-        return compare_rows(rows, now.rows.filter(mine), 0.0 if same_place else TOLERANCE)
+        return compare_rows(rows, now.rows.filter(mine), 0.0 if same_setup else TOLERANCE)
 
     def _twice(self, done: Batch) -> list[str]:
         """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
@@ -182,10 +176,10 @@ class TrialJob(CellJob):
             return []
         _repeated.add(name)
         try:
-            again = self._one(done.replications[0], done.size, None)
+            again = self._batch(done.replications[0], done.size, None)
         except (PlayError, RuntimeError, MemoryError) as error:
             return [f"{name} cannot be run twice, as 'bandits verify' does: {in_one_line(error, 200)}"]
-        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in one.rows} for one in (done, again))
+        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, again))
         differing = sorted({metric for step, metric in logged if logged[step, metric] != repeated.get((step, metric))})
         if not differing:
             return []
@@ -194,68 +188,65 @@ class TrialJob(CellJob):
             "numbers from batch.noise, or seed your generators with batch.torch_seeds"
         ]
 
-    def _halving(self, first: int, count: int, notes: list[str], tell: Telling | None) -> Iterator[Batch]:
+    def _halving(self, first: int, size: int, notes: list[str], listeners: Listeners | None) -> Iterator[Batch]:
         """Run a batch; if it does not fit into memory, first without the models of others, and then in halves."""
-        place = f"{self.key} {self.device}"
-        stop, emptied = first + count, False
+        from .cache import forget_models, holds_models
+
+        job, stop, emptied = f"{self.key} {self.device}", first + size, False
         while first < stop:
-            size = min(_fits.get(place, count), stop - first)
-            done, crowded = None, not emptied and any(map(len, _models.values()))
+            size = min(_fits.get(job, size), stop - first)
+            crowded = not emptied and holds_models()
             try:
-                done = self._one(first, size, tell)
+                batch = self._batch(first, size, listeners)
             except (RuntimeError, MemoryError) as error:
                 if not _out_of_memory(error):
                     raise
                 if size == 1 and not crowded:
-                    raise PlayError(
-                        f"replication {first}: one alone is too large: {in_one_line(error, 120)}"
-                    ) from error
-                if not crowded:
-                    _fits[place] = size // 2
-                    notes.append(
-                        f"{self.label}: out of memory with {size} replications at once, goes on with {size // 2}"
-                    )
-            if done is None:  # here the error is gone, and with it what it held
-                for cache in _models.values():  # batches that are done hold it, too
-                    cache.clear()
-                _models.clear()
-                _free(self.device)
-                emptied = True
+                    why = in_one_line(error, 120)
+                    raise PlayError(f"replication {first}: one alone is too large: {why}") from error
+            else:
+                yield batch
+                first, emptied = first + size, False
                 continue
-            yield done
-            first, emptied = first + size, False
+            if not crowded:
+                _fits[job] = size // 2
+                notes.append(f"{self.label}: out of memory with {size} replications at once, goes on with {size // 2}")
+            forget_models()  # only now is the error gone, and with it what it held
+            emptied = True
 
-    def _one(self, first: int, count: int, tell: Telling | None) -> Batch:
-        """Run one batch, with deterministic kernels where there are any."""
-        return deterministic(torch_device(self.device), lambda: self._attempt(first, count, tell), self.key)
-
-    def _attempt(self, first: int, count: int, tell: Telling | None) -> Batch:
-        """Run one batch; it keeps checkpoints where metrics are told, which is in no pilot and no replay."""
+    def _batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
+        """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
         from .batch import Batch
+        from .cache import models_on
         from .checkpoints import Checkpoint
         from .randomness import randomness_kept
 
-        device = torch_device(self.device)
-        kept = None if tell is None else Checkpoint(self.cell, first, count, device)
-        replications, models = range(first, first + count), _cache(self.device, self.gpus)
-        batch = Batch(self.cell.seed, replications, device, models, label=self.label, kept=kept, tell=tell)
-        try:
-            with randomness_kept(device, batch.torch_seeds[0]):
-                self.cell.trial.build().run(batch)
-        except BanditsError as error:
-            raise PlayError(f"replications {first}-{first + count - 1}: {error}") from error
-        except (Exception, SystemExit) as error:
-            if _out_of_memory(error):
-                raise
-            raise PlayError(f"replications {first}-{first + count - 1}: {in_one_line(error)}") from error
-        if kept is not None:
-            kept.remove()
-        return batch
+        device, replications = torch_device(self.device), range(first, first + size)
+
+        def attempt() -> Batch:
+            checkpoint = None if listeners is None else Checkpoint(self.cell, first, size, device)
+            models = models_on(device, self.gpus)
+            batch = Batch(
+                self.cell.seed, replications, device, models, label=self.label, kept=checkpoint, tell=listeners
+            )
+            try:
+                with randomness_kept(device, batch.torch_seeds[0]):
+                    self.cell.trial.build().run(batch)
+            except (Exception, SystemExit) as error:
+                if _out_of_memory(error):
+                    raise
+                why = error if isinstance(error, BanditsError) else in_one_line(error)
+                raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
+            if checkpoint is not None:
+                checkpoint.remove()
+            return batch
+
+        return deterministic(device, attempt, self.key)
 
 
 def _by_digest(weights: Sequence[str]) -> dict[str, str]:
     """Models used, such as ``ae16-a3c2: 8ea1``, by their digests: a recipe that moves has another key."""
-    return {one.rpartition(": ")[2]: one for one in weights}
+    return {model.rpartition(": ")[2]: model for model in weights}
 
 
 def _out_of_memory(error: BaseException) -> bool:
@@ -274,31 +265,6 @@ def _grid(first: int, count: int, size: int) -> Iterator[tuple[int, int]]:
         following = min(stop, (first // size + 1) * size)
         yield first, following - first
         first = following
-
-
-def _cache(device: str, share: float) -> ModelCache:
-    """The models of this process: half of its share of the GPU's memory, or 2 GiB on the CPU."""
-    from .cache import ModelCache
-
-    if device not in _models:
-        limit = 2 * 2**30
-        if device == "cuda":
-            import torch
-
-            whole = torch.cuda.get_device_properties(torch_device(device)).total_memory
-            limit = int(whole * min(share or 1.0, 1.0) / 2)
-        _models[device] = ModelCache(limit)
-    return _models[device]
-
-
-def _free(device: str) -> None:
-    import gc
-
-    import torch
-
-    gc.collect()
-    if device == "cuda":
-        torch.cuda.empty_cache()
 
 
 def _rows(batches: list[Batch]) -> pa.Table:
@@ -329,7 +295,7 @@ _TENSORS = pa.schema(
 )
 
 
-def _kept(batches: list[Batch], keep: int) -> pa.Table | None:
+def _tensors(batches: list[Batch], keep: int) -> pa.Table | None:
     """One row per (replication, tensor) of the replications below ``keep``."""
     rows: list[dict[str, Any]] = []
     for batch in batches:

@@ -4,6 +4,6 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-with suppress(Exception):  # what is broken is told where it is needed
+with suppress(Exception):  # what is broken is reported where it is needed
     from . import trial_job  # noqa: F401 - workers run it
-    from .training import loop, trained  # noqa: F401 - and look for trained models
+    from .training import trained  # noqa: F401 - and look for trained models

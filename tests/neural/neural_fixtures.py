@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import socket
+from contextlib import contextmanager
 from dataclasses import replace
 
 import pytest
@@ -90,6 +91,25 @@ def nothing_runs_apart():
         yield
 
 
+@contextmanager
+def no_models_but_in(folder):
+    """Trained weights lie in that folder, and this process neither has models from before nor keeps any afterwards."""
+    from bandits.neural.cache import forget_models
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("BANDITS_CACHE", str(folder))
+        forget_models()
+        yield folder
+        forget_models()
+
+
+@pytest.fixture
+def own_cache(tmp_path):
+    """An empty cache of trained weights, and its folder."""
+    with no_models_but_in(tmp_path / "cache") as folder:
+        yield folder
+
+
 @pytest.fixture
 def walks(plugin):
     """Path of a plug-in with the trials ``walk`` and ``wants_gpu`` and the experiments ``walks`` and ``gpu_walks``."""
@@ -119,8 +139,8 @@ def offline(monkeypatch):
     def refuse(*_, **__):
         raise AssertionError("a download was tried")
 
-    def connect(self, *place, connect=socket.socket.connect):
-        return connect(self, *place) if self.family == socket.AF_UNIX else refuse()
+    def connect(self, *address, connect=socket.socket.connect):
+        return connect(self, *address) if self.family == socket.AF_UNIX else refuse()
 
     monkeypatch.setattr(socket.socket, "connect", connect)
     monkeypatch.setattr(socket, "getaddrinfo", refuse)

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import numpy as np
 import pytest
+from neural_fixtures import no_models_but_in
 from neural_models import DIGITS, SERIES, TRIALS, named
 
 from bandits.neural.experiment import TrialCell
@@ -22,9 +23,7 @@ OF_TENSORS, OF_ROWS = 1e-9, 1e-6
 @pytest.fixture(scope="module", autouse=True)
 def weights(tmp_path_factory, few_images):
     """A cache of this file's own, so that nothing but what is declared above is trained."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("BANDITS_CACHE", str(tmp_path_factory.mktemp("cache")))
-        patch.setattr("bandits.neural.trial_job._models", {})
+    with no_models_but_in(tmp_path_factory.mktemp("cache")):
         yield
 
 

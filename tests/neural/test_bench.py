@@ -112,9 +112,7 @@ def test_its_networks_are_trained_as_their_recipes_say():
     assert trial("digit_ddim", training=0.0).build().needs() == []
 
 
-def test_a_network_that_was_trained_is_used(tmp_path, monkeypatch):
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
+def test_a_network_that_was_trained_is_used(own_cache):
     output = TrialJob(TrialCell(trial("digit_ddim", network="pix_eps", steps=2, training=0.001), 1, 2)).run(0, 2)
     assert output.facts["weights"][0].startswith("pix_eps-")
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 import torch
+from neural_fixtures import no_models_but_in
 from neural_models import TRIALS, named
 
 from bandits import trial
@@ -31,11 +32,10 @@ pytestmark = [
 
 
 @pytest.fixture(autouse=True)
-def weights(tmp_path_factory, monkeypatch):
+def weights(tmp_path_factory):
     """One cache for this file: both devices sample with the same weights."""
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "cuda-cache"))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
-    monkeypatch.setattr("bandits.neural.trial_job._fits", {})
+    with no_models_but_in(tmp_path_factory.getbasetemp() / "cuda-cache"):
+        yield
 
 
 @pytest.mark.parametrize("spec", TRIALS, ids=named)

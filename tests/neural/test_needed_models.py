@@ -14,26 +14,22 @@ from safetensors.torch import load_file, save_file
 import bandits
 from bandits import NeuralExperiment, load, trial
 from bandits.errors import UnknownName
-from bandits.neural.training import loop as training
+from bandits.neural.cache import forget_models
 from bandits.neural.training.declared import Declared
+from bandits.neural.training.model_files import digest_of
 from bandits.plugins import load_plugin
 from bandits.registry import register_recipe
 from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings
 from bandits.store.parts import encode, facts_of
 
-
-@pytest.fixture(autouse=True)
-def cache(tmp_path, monkeypatch):
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
-    return tmp_path / "cache"
+pytestmark = pytest.mark.usefixtures("own_cache")
 
 
 def digest_of_tensors(tensors):
     model = torch.nn.Module()
     model.state_dict = lambda: tensors
-    return training.digest_of(model)
+    return digest_of(model)
 
 
 TRAINED = """
@@ -178,15 +174,15 @@ def test_a_batch_that_uses_some_of_the_weights_is_replayed(plugin, tmp_path):
     assert all(finding.ok for finding in verify(tmp_path / "run"))
 
 
-def test_other_weights_are_found_out(experiment, tmp_path, cache, monkeypatch):
+def test_other_weights_are_found_out(experiment, tmp_path, own_cache):
     start(experiment, tmp_path / "run")
     assert all(finding.ok for finding in verify(tmp_path / "run"))
-    for path in cache.glob("weights/*.json"):  # as if they had been trained elsewhere
+    for path in own_cache.glob("weights/*.json"):  # as if they had been trained elsewhere
         weights, facts = path.with_suffix(".safetensors"), json.loads(path.read_text())
         moved = {name: tensor + 1e-6 for name, tensor in load_file(weights).items()}
         save_file(moved, weights)
         path.write_text(json.dumps(facts | {"digest": digest_of_tensors(moved)}))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
+    forget_models()
     found = verify(tmp_path / "run")
     assert not any(finding.ok for finding in found)
     assert "the weights here are others than those used then (ae16-" in found[0].why

@@ -135,15 +135,11 @@ LIBRARIES = ("edit_photographs", "meta_lora_text", "pretrained_language", "style
 
 
 @pytest.fixture
-def own_cache(tmp_path, monkeypatch, few_images):
+def from_scratch(own_cache, monkeypatch, few_images):
     """No weights and no models of other tests: they would not be made here.
 
     Nor a checkpoint, which a busy machine would write: Adam counts its steps on the default device.
     """
-    monkeypatch.setattr("bandits.neural.training.loop.CHECKPOINT_S", 1e9)
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
-    # Adam counts its steps on the default device, which here holds no numbers to write down
     monkeypatch.setattr("bandits.neural.training.loop.CHECKPOINT_S", 1e9)
 
 
@@ -152,7 +148,7 @@ def test_every_trial_is_tried_here():
 
 
 @pytest.mark.parametrize("name", PIPELINE)
-def test_trials_of_pipelines_say_where_they_make_their_tensors(name, own_cache, tmp_path, monkeypatch):
+def test_trials_of_pipelines_say_where_they_make_their_tensors(name, from_scratch, tmp_path, monkeypatch):
     from tiny_pipelines import saved
 
     from bandits.neural.pipelines.stable_diffusion import StableDiffusion
@@ -172,7 +168,7 @@ def test_trials_of_pipelines_say_where_they_make_their_tensors(name, own_cache, 
 
 
 @pytest.mark.parametrize("name", TRIALS)
-def test_trials_say_where_they_make_their_tensors(name, own_cache):
+def test_trials_say_where_they_make_their_tensors(name, from_scratch):
     try_elsewhere(name, TRIALS[name])
 
 
@@ -186,7 +182,7 @@ def try_elsewhere(name, trials):
 
 
 @pytest.mark.parametrize("name", RECIPES)
-def test_trainings_say_where_they_make_their_tensors(name, own_cache):
+def test_trainings_say_where_they_make_their_tensors(name, from_scratch):
     changes = {"steps": 3} | ({"codec_steps": 2} if "codec_steps" in RECIPES[name].settings else {})
     with torch.device("meta"):
         found = trained(name, 0, torch.device("cpu"), **changes)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import io
 import random
 
 import numpy as np
+import pyarrow.parquet as pq
 import pytest
 import torch
 
@@ -12,6 +14,7 @@ from bandits import trial
 from bandits.errors import BadParameter, UsageError
 from bandits.neural import checkpoints, trial_job
 from bandits.neural.batch import Batch
+from bandits.neural.cache import forget_models
 from bandits.neural.devices import device_for
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trial_job import TrialJob
@@ -19,6 +22,7 @@ from bandits.plugins import load_plugin
 from bandits.scheduler import gpus
 from bandits.scheduler.gpus import slots_of
 from bandits.scheduler.settings import Settings
+from bandits.store.parts import encode
 
 LEARNER = '''
 import os
@@ -140,20 +144,19 @@ def test_libraries_that_name_no_generator_follow_the_seed(plugin):
     assert whole.facts["notes"] == []
     values = whole.rows.to_pandas().pivot(index="replication", columns="metric", values="value")
     assert values.nunique().to_dict() == {"torch": 4, "numpy": 4, "python": 4, "model": 1}
-    trial_job._models.clear()
+    forget_models()
     assert job.run(2, 1).rows.equals(whole.rows.slice(8, 4))
     other = TrialJob(TrialCell(trial("careless"), seed=4, replications=4)).run(0, 4).rows.to_pandas()
     assert not set(other["value"]) & set(values[["torch", "numpy", "python"]].to_numpy().ravel())
 
 
 def test_a_run_says_what_verify_would_find(plugin, monkeypatch):
-    load_plugin(plugin(CARELESS, "careless.py"))
-    monkeypatch.setattr(trial_job, "_repeated", set())
+    load_plugin(plugin(CARELESS.replace('"careless")', '"unseeded")'), "careless.py"))  # a name that has not run yet
     monkeypatch.setattr(trial_job, "_QUICK_S", float("inf"))
-    job = TrialJob(TrialCell(trial("careless", seeded=False), seed=3, replications=4))
+    job = TrialJob(TrialCell(trial("unseeded", seeded=False), seed=3, replications=4))
     done = job.run(0, 2)
     (note,) = done.facts["notes"]
-    assert note.startswith("careless, run twice, logs another numpy, and 'bandits verify' will say so")
+    assert all(fact in note for fact in ("unseeded", "another numpy,", "bandits verify", "batch.noise"))
     assert job.run(2, 2).facts["notes"] == [], "once is enough"
 
 
@@ -241,9 +244,10 @@ def test_listeners_hear_every_metric_once_and_cannot_stop_a_run(learner, plugin,
     rows = output.rows.to_pandas().itertuples()
     logged = sorted(f"learner {r.replication} {r.step} {r.metric} {r.value:.3f}" for r in rows)
     assert sorted((tmp_path / "diary.txt").read_text().splitlines()) == logged
-    assert output.facts["notes"] == ["the listener 'sulky' broke and hears no more: ConnectionError: no server"]
-    learner._run([(0, 1)])  # as a pilot and a replay do
-    assert len((tmp_path / "diary.txt").read_text().splitlines()) == len(logged)
+    (note,) = output.facts["notes"]
+    assert "'sulky'" in note and "ConnectionError: no server" in note
+    assert learner.replay(pq.read_table(io.BytesIO(encode(output.rows, output.facts))), 0).same
+    assert len((tmp_path / "diary.txt").read_text().splitlines()) == len(logged), "a replay is not heard"
 
 
 def test_what_a_trial_warns_of_reaches_whoever_runs_it_once(plugin):

@@ -6,6 +6,7 @@ Pipelines are tiny random ones of the real classes.
 from __future__ import annotations
 
 import json
+import logging.handlers
 import shutil
 from unittest import mock
 
@@ -337,6 +338,16 @@ def test_a_pipeline_is_loaded_once_to_be_checked_and_once_to_be_used(pipeline, t
 def test_a_trial_that_asks_for_an_unknown_family_learns_which_there_are(pipeline):
     with pytest.raises(BadParameter, match=r"family must be one of .*Did you mean 'flow'"):
         Batch(0, [0], torch.device("cpu")).pretrained(str(pipeline), family="flows")
+
+
+def test_the_library_says_nothing_while_a_pipeline_is_loaded(pipeline):
+    handler = logging.handlers.BufferingHandler(100)
+    diffusers.logging.add_handler(handler)
+    try:
+        StableDiffusion.load(pipeline, dtype=torch.bfloat16)
+    finally:
+        diffusers.logging.remove_handler(handler)
+    assert [record.getMessage() for record in handler.buffer] == []
 
 
 def test_a_cached_pipeline_counts_each_weight_once(pipeline):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import importlib
 import re
 from pathlib import Path
 from unittest import mock
@@ -18,27 +19,18 @@ from bandits.experiments.diffusion.models.data import load_digits
 from bandits.experiments.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.errors import NumericalError, WeightsNotFound
 from bandits.neural.experiment import Training, TrainingCell
-from bandits.neural.training import loop as training
+from bandits.neural.training import loop
 from bandits.neural.training.declared import changed
-from bandits.neural.training.loop import kept_tensor, obtain
 from bandits.neural.training.recipe import Draws, held_out_gate
-from bandits.neural.training.trained import is_trained, trained
+from bandits.neural.training.trained import code_of, is_trained, kept_tensor, obtain, trained
 from bandits.neural.training.training_job import TrainingJob
 
 SMALL = {"steps": 40, "width": 32}
 
 
 @pytest.fixture(autouse=True)
-def cache(tmp_path, monkeypatch):
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setattr("bandits.neural.trial_job._models", {})
-    return tmp_path / "cache"
-
-
-def digest_of_tensors(tensors):
-    model = torch.nn.Module()
-    model.state_dict = lambda: tensors
-    return training.digest_of(model)
+def cache(own_cache):
+    return own_cache
 
 
 def digest(name="ae16", seed=0, **settings):
@@ -50,7 +42,7 @@ def test_a_killed_training_ends_at_the_same_weights(name, cache, monkeypatch):
     whole = trained(name, **SMALL).facts
     for path in cache.glob("weights/*"):
         path.unlink()
-    monkeypatch.setattr(training, "CHECKPOINT_S", 0.0)
+    monkeypatch.setattr(loop, "CHECKPOINT_S", 0.0)
     steps = []
 
     def die(line):
@@ -76,13 +68,13 @@ def test_a_loss_and_data_that_name_no_generator_follow_the_seed(cache, monkeypat
     monkeypatch.setattr(
         kind, "loss", lambda self, model, x, *more: usual(self, model, x * (torch.rand(x.shape) < 0.9), *more)
     )
-    monkeypatch.setattr(training, "code_of", lambda recipe: "")
+    monkeypatch.setattr("bandits.neural.training.trained.code_of", lambda recipe: "")
     first = digest()
     (torch.rand(5), np.random.rand(5))
     assert is_trained("ae16", **SMALL)
     for path in cache.glob("weights/*"):
         path.unlink()
-    monkeypatch.setattr(training, "CHECKPOINT_S", 0.0)
+    monkeypatch.setattr(loop, "CHECKPOINT_S", 0.0)
     with pytest.raises(KeyboardInterrupt):
         trained("ae16", report=mock.Mock(side_effect=[None] * 20 + [KeyboardInterrupt]), **SMALL)
     assert digest() == first
@@ -174,19 +166,19 @@ def test_a_full_disk_is_named_with_its_folder(cache, monkeypatch):
         TrainingJob(TrainingCell(Training("ae16", 1, SMALL))).run(0, 1)
 
 
-def test_documentation_and_comments_are_not_in_the_key(tmp_path):
-    import importlib.util
+def test_all_code_that_a_recipe_uses_is_in_the_key_but_no_documentation_or_comment(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
 
-    def load(text, name):
+    def key(name, text):
         (tmp_path / f"{name}.py").write_text(text)
-        spec = importlib.util.spec_from_file_location(name, tmp_path / f"{name}.py")
-        module = importlib.util.module_from_spec(spec)
-        spec.loader.exec_module(module)
-        return training._code(module.f)
+        importlib.invalidate_caches()
+        recipe = Slope()
+        recipe.uses = (importlib.import_module(name),)
+        return code_of(recipe)
 
-    one = load('def f(x):\n    """Old."""\n    return x + 1  # why\n', "one")
-    assert load('def f(x):\n    """New\n\n    and longer."""\n    return x + 1\n', "two") == one
-    assert load('def f(x):\n    """Old."""\n    return x + 2\n', "three") != one
+    first = key("used_first", 'def _f(x):\n    """Old."""\n    return x + 1  # why\n')
+    assert key("used_reworded", 'def _f(x):\n    """New\n\n    and longer."""\n    return x + 1\n') == first
+    assert key("used_changed", 'def _f(x):\n    """Old."""\n    return x + 2\n') != first
 
 
 def test_the_blocks_of_a_network_are_in_the_key():
@@ -194,9 +186,6 @@ def test_the_blocks_of_a_network_are_in_the_key():
     for name, recipe in recipes.RECIPES.items():
         assert networks in recipe.uses
         assert codecs in recipe.uses or name not in ("ae16", "vae16", "mnist_codec")
-    source = training._code(networks)
-    assert all(name in source for name in ("class _Block", "class _SeriesBlock", "def time_features"))
-    assert "residual convolutions over time" not in source, "documentation is no part of it"
 
 
 class Slope:

@@ -93,6 +93,6 @@ def adapter_for(folder: Path) -> Any:
 
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
     """Load a pipeline of images as one of the families of `Batch.pretrained`, with the options of `Adapter.load`."""
-    named = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
+    named: dict[str, Any] = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
     adapter = (named.get(family) or adapter_for(locate(model))).load(model, **options)
     return FlowDenoiser(adapter) if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3) else adapter

@@ -15,7 +15,7 @@ from ..devices import number_type
 from ..errors import AdapterError, ScheduleError
 from ..training.model_files import digest_of
 from .adapter import Adapter
-from .folder import INDEX, Pipeline, check_parts, home_of, open_pipeline, settings_of
+from .folder import INDEX, Pipeline, check_parts, home_of, open_pipeline, quiet, settings_of
 from .schedule import PREDICTIONS, Schedule, noise_of
 
 __all__ = ["StableDiffusion", "read_scheduler", "scheduler_in"]
@@ -66,10 +66,9 @@ class StableDiffusion(Adapter):
         check_parts(folder, PARTS)
         unused = dict.fromkeys(("safety_checker", "feature_extractor", "image_encoder"))
         pipeline = open_pipeline("StableDiffusionPipeline", folder, **unused, requires_safety_checker=False)
-        pipeline = pipeline.to(torch.float32)
         _check_networks(pipeline, folder)
-        digest = _digest(folder, pipeline)
-        if dtype != torch.float32:
+        with quiet():  # the library warns of every cast
+            digest = _digest(folder, pipeline.to(torch.float32))
             pipeline.unet.to(dtype), pipeline.vae.to(dtype)
         return pipeline, digest
 

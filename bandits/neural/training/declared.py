@@ -15,7 +15,7 @@ from typing import Any
 from ...errors import BadParameter, did_you_mean
 from ...registry import lookup
 
-__all__ = ["Declared", "changed", "with_changes"]
+__all__ = ["Declared", "changed"]
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class Declared:
 
     Attributes:
         settings: Every setting with its value.
-        load: Returns the recipe (`bandits.neural.training.loop.Recipe`); may import torch.
+        load: Returns the recipe (`bandits.neural.training.recipe.Recipe`); may import torch.
         summary: One line that says what it is.
         check: Called with all settings of a training; raises `BadParameter` if one cannot have its value.
         needs: Models that its data come from, for all settings of a training: recipes, and what differs from theirs.
@@ -45,21 +45,12 @@ def changed(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
         BadParameter: It has no such setting, or one that cannot have this value.
     """
     declared: Declared = lookup("recipe", str(recipe)).target
-    settings = with_changes(recipe, declared.settings, changes)
+    for name in changes:
+        if name not in declared.settings:
+            raise BadParameter(
+                f"recipe '{recipe}' has no setting '{name}'.{did_you_mean(str(name), declared.settings)} "
+                f"It has: {', '.join(declared.settings)}"
+            )
+    settings = {**declared.settings, **changes}
     declared.check(settings)
     return settings
-
-
-def with_changes(recipe: str, settings: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
-    """All settings, some changed.
-
-    Raises:
-        BadParameter: The recipe has no such setting.
-    """
-    for name in changes:
-        if name not in settings:
-            raise BadParameter(
-                f"recipe '{recipe}' has no setting '{name}'.{did_you_mean(str(name), settings)} "
-                f"It has: {', '.join(settings)}"
-            )
-    return {**settings, **changes}

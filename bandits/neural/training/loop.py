@@ -1,24 +1,17 @@
-"""Training: one loop, checkpoints that a killed training goes on from, and a cache of trained weights.
+"""The training loop, with checkpoints that a killed training goes on from.
 
 What step s draws is a function of (seed, s), and a checkpoint holds weights, their average and the optimiser's state:
-a training that was killed ends at the same weights as one that was not. Weights lie in the cache folder under a key
-made of the recipe's code, the data, the settings and the seed: whoever asks for the same model gets it from there.
+a training that was killed ends at the same weights as one that was not.
 
-The folder is ``BANDITS_CACHE``, or the platform's place for caches; safetensors and JSON, nothing else.
+The code of `train` and `rate_at` is part of every model's key: after any change of it, even of a name, everybody's
+models are trained anew.
 """
 
 from __future__ import annotations
 
-import ast
-import hashlib
-import inspect
 import json
-import textwrap
 import time
 from collections.abc import Callable, Mapping
-from contextlib import suppress
-from dataclasses import dataclass
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -26,158 +19,14 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from ...errors import PlayError
-from ...store.cache import cache_folder, write_whole
-from ..devices import computing, deterministic
-from ..errors import NumericalError, WeightsNotFound
-from ..randomness import put_back, randomness_kept, states
-from .declared import with_changes
-from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
+from ..errors import NumericalError
+from ..randomness import put_back, states
+from .model_files import read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
-__all__ = [
-    "Trained",
-    "code_of",
-    "content_key",
-    "data_of",
-    "is_kept",
-    "kept_tensor",
-    "obtain",
-    "place_of",
-    "train",
-    "untrained",
-]
+__all__ = ["rate_at", "train", "untrained"]
 
 CHECKPOINT_S = 10.0
-
-
-@dataclass(frozen=True)
-class Trained:
-    """A trained model, and what is known of it.
-
-    Attributes:
-        model: The model, on the CPU, with averaged weights.
-        key: Content key.
-        facts: Recipe, settings, seed, curve as [step, loss] pairs, gates, seconds, torch and digest of the weights.
-    """
-
-    model: nn.Module
-    key: str
-    facts: dict[str, Any]
-
-
-def obtain(
-    recipe: Recipe,
-    seed: int = 0,
-    changes: Mapping[str, Any] | None = None,
-    device: torch.device | str = "cpu",
-    report: Callable[[str], None] = lambda line: None,
-) -> Trained:
-    """The trained model: from the cache, or trained now and kept there.
-
-    Two processes that want the same model train it once; the second waits.
-
-    Args:
-        recipe: How it is trained.
-        seed: Seed of initial weights, order of data and noise.
-        changes: Settings that differ from the recipe's.
-        device: Where to train, if need be.
-        report: Told a line on progress now and then.
-
-    Raises:
-        BadParameter: The recipe has no such setting.
-        PlayError: The trained model does not pass a gate; it is not kept.
-        NumericalError: The loss is no number.
-        WeightsNotFound: What the cache holds is damaged.
-        UsageError: The cache has no such model and cannot be written to.
-    """
-    settings = with_changes(recipe.name, recipe.settings, changes or {})
-    data = data_of(recipe, settings, seed)
-    place = place_of(recipe, settings, seed, data)
-    if not is_kept(place):
-        with locked(place):
-            if not is_kept(place):
-                _make(recipe, settings, seed, data, place, torch.device(device), report)
-    model = untrained(recipe, settings, data)
-    weights, facts = place.with_suffix(".safetensors"), read_facts(place.with_suffix(".json"))
-    try:
-        model.load_state_dict(read_tensors(weights)[0])
-    except RuntimeError as error:
-        raise damaged(weights, "holds another model") from error
-    if (found := digest_of(model)) != facts["digest"]:
-        raise damaged(weights, f"has the digest {found}, and {place.name}.json says {facts['digest']}")
-    return Trained(model.eval().requires_grad_(False), place.name.rpartition("-")[2], facts)
-
-
-def data_of(recipe: Recipe, settings: Mapping[str, Any], seed: int) -> Data:
-    """What a recipe learns from: the same in every process, also where it is drawn without a generator of its own."""
-    with randomness_kept(torch.device("cpu"), seed):
-        return recipe.data(settings, seed)
-
-
-def is_kept(place: Path) -> bool:
-    """Whether the cache has the model of that place: weights and what is known of them."""
-    return place.with_suffix(".json").is_file() and place.with_suffix(".safetensors").is_file()
-
-
-def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Tensor:
-    """A tensor that takes long to compute: from the cache, or computed now and kept there.
-
-    Args:
-        name: What it is, and which model made it.
-        decided_by: What it was made of; its hash is part of the file's name.
-        make: Computes it.
-    """
-    digest = hashlib.sha256(decided_by.numpy().tobytes()).hexdigest()[:16]
-    place = cache_folder() / "weights" / f"{name}-{digest}.safetensors"
-    with suppress(WeightsNotFound, KeyError):  # it is damaged
-        if place.is_file():
-            return read_tensors(place)[0]["made"]
-    made = make()
-    with suppress(OSError):  # no folder, a disk that is full: it is computed again
-        place.parent.mkdir(parents=True, exist_ok=True)
-        write_tensors(place, {"made": made}, {})
-    return made
-
-
-def place_of(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data) -> Path:
-    """Where the model is kept, without the ending of a file."""
-    return cache_folder() / "weights" / f"{recipe.name}-{content_key(recipe, settings, seed, data)}"
-
-
-def content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data) -> str:
-    """Hash of what decides the weights: code (without comments and documentation), data, settings and seed."""
-    digest = hashlib.sha256()
-    digest.update(code_of(recipe).encode())
-    digest.update(json.dumps([recipe.name, dict(settings), seed], sort_keys=True).encode())
-    for tensor in parts(data):
-        digest.update(np.ascontiguousarray(tensor.numpy()).tobytes())
-    return digest.hexdigest()[:16]
-
-
-def code_of(recipe: Recipe) -> str:
-    """Hash of the code that decides the weights, as it was when this process first asked."""
-    kind = type(recipe)
-    return _digest_of_code((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *recipe.uses))
-
-
-@cache
-def _digest_of_code(things: tuple[Any, ...]) -> str:
-    return hashlib.sha256("".join(_code(thing) for thing in things).encode()).hexdigest()
-
-
-def _code(thing: Any) -> str:
-    tree = ast.parse(textwrap.dedent(inspect.getsource(thing)))
-    for node in ast.walk(tree):
-        body = getattr(node, "body", None)
-        if (
-            isinstance(body, list)
-            and body
-            and isinstance(body[0], ast.Expr)
-            and isinstance(body[0].value, ast.Constant)
-        ):
-            body[0] = ast.Pass()
-    return ast.unparse(tree)
 
 
 def untrained(recipe: Recipe, settings: Mapping[str, Any], data: Data) -> nn.Module:
@@ -213,8 +62,8 @@ def train(
         seed: Seed of initial weights, order of data and noise.
         data: What is learnt from.
         device: Where.
-        checkpoint: File to go on from and to write to; removed by nobody here.
-        report: Told a line at every checkpoint.
+        checkpoint: File to go on from and to write to; the caller removes it.
+        report: Called with a line at every checkpoint.
 
     Returns:
         The model with averaged weights on the CPU, and its loss as pairs (step, mean since the pair before).
@@ -265,49 +114,6 @@ def train(
     return model.cpu().eval(), curve
 
 
-def _make(
-    recipe: Recipe,
-    settings: Mapping[str, Any],
-    seed: int,
-    data: Data,
-    place: Path,
-    device: torch.device,
-    report: Callable[[str], None],
-) -> None:
-    """Train, judge and keep a model."""
-    begun, checkpoint = time.monotonic(), place.with_suffix(".checkpoint.safetensors")
-
-    def learn() -> tuple[nn.Module, list[tuple[int, float]]]:
-        with randomness_kept(device, seed):  # a loss may draw, and so does dropout
-            return train(recipe, settings, seed, data, device, checkpoint, report)
-
-    with computing(device):
-        model, curve = deterministic(device, learn, recipe.name)
-    with computing(torch.device("cpu")), torch.no_grad(), randomness_kept(torch.device("cpu"), seed):
-        model.requires_grad_(False)
-        recipe.finish(model, data)
-        gates = recipe.gates(model, settings, seed)
-    for name, (value, most) in gates.items():
-        if dict(settings) == dict(recipe.settings) and not value <= most:
-            raise PlayError(
-                f"'{recipe.name}' with seed {seed} is too poor to use: {name} {value:.4g}, at most {most:g}"
-            )
-    facts = {
-        "recipe": recipe.name,
-        "settings": dict(settings),
-        "seed": seed,
-        "curve": curve,
-        "gates": {name: list(gate) for name, gate in gates.items()},
-        "seconds": time.monotonic() - begun,
-        "torch": str(torch.__version__),
-        "device": device.type,
-        "digest": digest_of(model),
-    }
-    write_tensors(place.with_suffix(".safetensors"), dict(model.state_dict()), {"recipe": recipe.name})
-    write_whole(place.with_suffix(".json"), json.dumps(facts, indent=2).encode())
-    checkpoint.unlink(missing_ok=True)
-
-
 def _save(
     path: Path,
     step: int,
@@ -323,14 +129,14 @@ def _save(
         tensors |= {f"adam.{i}.{name}": torch.as_tensor(value) for name, value in state.items()}
     generators, others = states(losses.device)
     tensors |= {f"generator.{i}": state for i, state in enumerate(generators)}
-    said = {"step": str(step), "curve": json.dumps(curve), "other_generators": others}
-    write_tensors(path, tensors | {"losses": losses}, said)
+    metadata = {"step": str(step), "curve": json.dumps(curve), "other_generators": others}
+    write_tensors(path, tensors | {"losses": losses}, metadata)
 
 
 def _restore(
     path: Path, model: nn.Module, average: dict[str, Tensor], optimizer: torch.optim.Optimizer
 ) -> tuple[int, list[tuple[int, float]], Tensor]:
-    tensors, said = read_tensors(path)
+    tensors, metadata = read_tensors(path)
     model.load_state_dict({name[6:]: tensor for name, tensor in tensors.items() if name.startswith("model.")})
     for name, tensor in average.items():
         tensor.copy_(tensors[f"average.{name}"])
@@ -340,7 +146,7 @@ def _restore(
             _, i, part = name.split(".")
             state.setdefault(int(i), {})[part] = tensor
     optimizer.load_state_dict({"state": state, "param_groups": optimizer.state_dict()["param_groups"]})
-    generators = [tensors[name] for name in sorted(tensors) if name.startswith("generator.")]
-    put_back(generators, said.get("other_generators"))
-    curve = [(int(step), float(loss)) for step, loss in json.loads(said["curve"])]
-    return int(said["step"]), curve, tensors["losses"]
+    generators = [tensors[f"generator.{i}"] for i in range(sum(name.startswith("generator.") for name in tensors))]
+    put_back(generators, metadata.get("other_generators"))
+    curve = [(int(step), float(loss)) for step, loss in json.loads(metadata["curve"])]
+    return int(metadata["step"]), curve, tensors["losses"]

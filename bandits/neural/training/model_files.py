@@ -19,16 +19,16 @@ from ..errors import WeightsNotFound
 __all__ = ["damaged", "digest_of", "locked", "read_facts", "read_tensors", "write_tensors"]
 
 
-def write_tensors(path: Path, tensors: Mapping[str, Tensor], said: Mapping[str, str]) -> None:
-    """Write tensors and words as safetensors, whole or not at all."""
+def write_tensors(path: Path, tensors: Mapping[str, Tensor], metadata: Mapping[str, str]) -> None:
+    """Write tensors and metadata as safetensors, whole or not at all."""
     from safetensors.torch import save
 
     plain = {name: tensor.detach().cpu().contiguous().clone() for name, tensor in tensors.items()}
-    write_whole(path, save(plain, dict(said)))
+    write_whole(path, save(plain, dict(metadata)))
 
 
 def read_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, str]]:
-    """The tensors and words of a file.
+    """The tensors and metadata of a file.
 
     Raises:
         WeightsNotFound: It is damaged or missing.
@@ -69,11 +69,11 @@ def damaged(path: Path, why: str) -> WeightsNotFound:
 
 
 @contextmanager
-def locked(place: Path) -> Iterator[None]:
-    """Hold a model of the cache while it is made; a second process waits."""
+def locked(path: Path) -> Iterator[None]:
+    """Hold the lock file of a model while it is made; a second process waits."""
     try:
-        place.parent.mkdir(parents=True, exist_ok=True)
-        with place.with_suffix(".lock").open("a") as lock:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("a") as lock:
             try:
                 import fcntl
             except ImportError:  # not on Windows: both train, and one of two equal files stays
@@ -85,5 +85,5 @@ def locked(place: Path) -> Iterator[None]:
     except OSError as error:  # no folder, a disk that is full
         why = error.strerror or type(error).__name__
         raise UsageError(
-            f"{place.name} is to be trained, and {place.parent} cannot be written to ({why}): set BANDITS_CACHE"
+            f"{path.stem} is to be trained, and {path.parent} cannot be written to ({why}): set BANDITS_CACHE"
         ) from error

@@ -74,14 +74,14 @@ class Networks:
                 a copy.
         """
 
-        def one(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
+        def of_one_network(own: dict[str, Tensor], buffers: dict[str, Tensor], *inputs: Any) -> Any:
             def net(*x: Tensor, weights: Mapping[str, Tensor] = MappingProxyType({})) -> Any:
                 return functional_call(self._skeleton, ({**own, **weights}, buffers), x)
 
             return function(net, *inputs)
 
         with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-            return vmap(one)(self.weights, self.buffers, *inputs)
+            return vmap(of_one_network)(self.weights, self.buffers, *inputs)
 
     def parameters(self) -> list[Tensor]:
         """The weights that are trained, for an optimiser. Use one that treats every number by itself, such as Adam."""

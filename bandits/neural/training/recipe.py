@@ -24,7 +24,10 @@ def parts(data: Data) -> tuple[Tensor, ...]:
 
 
 class Draws:
-    """Random numbers of one training step: functions of (seed, step) alone, drawn on the CPU."""
+    """Random numbers of one training step: functions of (seed, step) alone, drawn on the CPU.
+
+    Its code is part of every model's key, as that of `bandits.neural.training.loop.train` is.
+    """
 
     def __init__(self, seed: int, step: int, device: torch.device) -> None:
         self._generator = np.random.Generator(np.random.PCG64([seed, step, 1]))

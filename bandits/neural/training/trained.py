@@ -1,33 +1,63 @@
-"""Models that are trained on the spot, by name: what trials need, and the recipes that make them.
+"""Models that are trained on the spot, and the cache of their weights.
 
-model = trained("my_net", seed=1).model
+    model = trained("my_net", seed=1).model
+
+Weights lie under a key made of the recipe's code, the data, the settings and the seed: whoever asks for the same model
+gets it from there. The folder is `bandits.store.cache.cache_folder`; it holds safetensors and JSON, nothing else.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+import ast
+import hashlib
+import inspect
+import json
+import textwrap
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
 
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+from ...errors import PlayError
 from ...registry import lookup
+from ...store.cache import cache_folder, write_whole
+from ..devices import computing, deterministic
+from ..errors import WeightsNotFound
+from ..randomness import randomness_kept
 from .declared import changed
+from .loop import rate_at, train, untrained
+from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
+from .recipe import Draws, Recipe, parts
 
-if TYPE_CHECKING:
-    import torch
+__all__ = ["Trained", "code_of", "is_trained", "kept_tensor", "obtain", "trained"]
 
-    from .loop import Trained
-    from .recipe import Recipe
-
-__all__ = ["is_trained", "recipe_of", "trained"]
+CPU = torch.device("cpu")
 
 
-def recipe_of(name: str) -> Recipe:
-    """The recipe of that name, with its code.
+@dataclass(frozen=True)
+class Trained:
+    """A trained model, and what is known of it.
 
-    Raises:
-        UnknownName: There is no such recipe.
+    Attributes:
+        model: The model, frozen, with averaged weights.
+        key: Hash of what decides the weights.
+        facts: Recipe, settings, seed, curve as [step, loss] pairs, gates, seconds, torch and digest of the weights.
     """
-    recipe: Recipe = lookup("recipe", name).target.load()
-    return recipe
+
+    model: nn.Module
+    key: str
+    facts: dict[str, Any]
+
+    @property
+    def identity(self) -> str:
+        """How logs name it: ``recipe-key: digest``."""
+        return f"{self.facts['recipe']}-{self.key}: {self.facts['digest']}"
 
 
 def trained(
@@ -37,24 +67,152 @@ def trained(
     report: Callable[[str], None] = lambda line: None,
     **changes: Any,
 ) -> Trained:
-    """The trained model of a recipe, from the cache or trained now; ``changes`` are settings: ``steps=200``.
-
-    Raises:
-        UnknownName: There is no such recipe.
-        BadParameter: It has no such setting, or one that cannot have this value.
-        PlayError: What was trained does not reach what the recipe states.
-    """
-    from .loop import obtain
-
+    """`obtain` for a registered recipe, with settings such as ``steps=200``, which `changed` checks."""
     changed(name, changes)
-    return obtain(recipe_of(name), seed, changes, device, report)
+    return obtain(lookup("recipe", name).target.load(), seed, changes, device, report)
 
 
 def is_trained(name: str, seed: int = 0, **changes: Any) -> bool:
     """Whether the cache has the model, and whatever models its data come from; nothing is trained to find out."""
-    from .loop import data_of, is_kept, place_of
+    declared = lookup("recipe", name).target
+    needed = declared.needs(changed(name, changes))
+    return (
+        all(is_trained(other, seed, **own) for other, own in needed) and _Entry(declared.load(), seed, changes).exists
+    )
 
-    settings, recipe = changed(name, changes), recipe_of(name)
-    if not all(is_trained(other, seed, **own) for other, own in lookup("recipe", name).target.needs(settings)):
-        return False
-    return is_kept(place_of(recipe, settings, seed, data_of(recipe, settings, seed)))
+
+def obtain(
+    recipe: Recipe,
+    seed: int = 0,
+    changes: Mapping[str, Any] | None = None,
+    device: torch.device | str = "cpu",
+    report: Callable[[str], None] = lambda line: None,
+) -> Trained:
+    """The trained model, on the CPU: from the cache, or trained now and stored there.
+
+    Two processes that want the same model train it once; the second waits.
+
+    Args:
+        recipe: How it is trained.
+        seed: Seed of initial weights, order of data and noise.
+        changes: Settings that differ from the recipe's.
+        device: Where to train, if need be.
+        report: Called with a line on progress now and then.
+
+    Raises:
+        PlayError: The trained model does not pass a gate; it is not stored.
+        NumericalError: The loss is no number.
+        WeightsNotFound: What the cache holds is damaged.
+        UsageError: The cache has no such model and cannot be written to.
+    """
+    entry = _Entry(recipe, seed, changes or {})
+    if not entry.exists:
+        with locked(entry.facts_file.with_suffix(".lock")):
+            if not entry.exists:
+                entry.make(torch.device(device), report)
+    return entry.read()
+
+
+class _Entry:
+    """The files of one model in the cache, and what decides its weights."""
+
+    def __init__(self, recipe: Recipe, seed: int, changes: Mapping[str, Any]) -> None:
+        self.recipe, self.seed, self.settings = recipe, seed, {**recipe.settings, **changes}
+        with randomness_kept(CPU, seed):  # the same data in every process, even if they are drawn without a generator
+            self.data = recipe.data(self.settings, seed)
+        digest = hashlib.sha256(code_of(recipe).encode())
+        digest.update(json.dumps([recipe.name, self.settings, seed], sort_keys=True).encode())
+        for tensor in parts(self.data):
+            digest.update(np.ascontiguousarray(tensor.numpy()).tobytes())
+        self.key = digest.hexdigest()[:16]
+        self.facts_file = cache_folder() / "weights" / f"{recipe.name}-{self.key}.json"
+        self.weights_file = self.facts_file.with_suffix(".safetensors")
+
+    @property
+    def exists(self) -> bool:
+        return self.facts_file.is_file() and self.weights_file.is_file()
+
+    def read(self) -> Trained:
+        model, facts = untrained(self.recipe, self.settings, self.data), read_facts(self.facts_file)
+        try:
+            model.load_state_dict(read_tensors(self.weights_file)[0])
+        except RuntimeError as error:
+            raise damaged(self.weights_file, "holds another model") from error
+        if (digest := digest_of(model)) != facts["digest"]:
+            why = f"has the digest {digest}, and {self.facts_file.name} says {facts['digest']}"
+            raise damaged(self.weights_file, why)
+        return Trained(model.eval().requires_grad_(False), self.key, facts)
+
+    def make(self, device: torch.device, report: Callable[[str], None]) -> None:
+        """Train, judge and store the model."""
+        recipe, settings, seed = self.recipe, self.settings, self.seed
+        begun, checkpoint = time.monotonic(), self.facts_file.with_suffix(".checkpoint.safetensors")
+
+        def learn() -> tuple[nn.Module, list[tuple[int, float]]]:
+            with randomness_kept(device, seed):  # a loss may draw, and so does dropout
+                return train(recipe, settings, seed, self.data, device, checkpoint, report)
+
+        with computing(device):
+            model, curve = deterministic(device, learn, recipe.name)
+        with computing(CPU), torch.no_grad(), randomness_kept(CPU, seed):
+            model.requires_grad_(False)
+            recipe.finish(model, self.data)
+            gates = recipe.gates(model, settings, seed)
+        for name, (value, most) in gates.items():
+            if settings == dict(recipe.settings) and not value <= most:
+                raise PlayError(
+                    f"'{recipe.name}' with seed {seed} is too poor to use: {name} {value:.4g}, at most {most:g}"
+                )
+        facts = {
+            "recipe": recipe.name,
+            "settings": settings,
+            "seed": seed,
+            "curve": curve,
+            "gates": {name: list(gate) for name, gate in gates.items()},
+            "seconds": time.monotonic() - begun,
+            "torch": str(torch.__version__),
+            "device": device.type,
+            "digest": digest_of(model),
+        }
+        write_tensors(self.weights_file, model.state_dict(), {"recipe": recipe.name})
+        write_whole(self.facts_file, json.dumps(facts, indent=2).encode())
+        checkpoint.unlink(missing_ok=True)
+
+
+def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Tensor:
+    """A tensor that takes long to compute: from the cache, or computed now and stored there.
+
+    Args:
+        name: What it is, and which model made it.
+        decided_by: What it was made of; its hash is part of the file's name.
+        make: Computes it.
+    """
+    digest = hashlib.sha256(decided_by.numpy().tobytes()).hexdigest()[:16]
+    path = cache_folder() / "weights" / f"{name}-{digest}.safetensors"
+    with suppress(WeightsNotFound, KeyError):  # it is missing or damaged
+        return read_tensors(path)[0]["made"]
+    made = make()
+    with suppress(OSError):  # no folder, a disk that is full: it is computed again
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_tensors(path, {"made": made}, {})
+    return made
+
+
+def code_of(recipe: Recipe) -> str:
+    """Hash of the code that decides the weights, without comments and docstrings, as this process first saw it."""
+    kind = type(recipe)
+    return _digest_of_code((kind.data, kind.build, kind.loss, kind.finish, train, rate_at, Draws, *recipe.uses))
+
+
+@cache
+def _digest_of_code(things: tuple[Any, ...]) -> str:
+    return hashlib.sha256("".join(_code(thing) for thing in things).encode()).hexdigest()
+
+
+def _code(thing: Any) -> str:
+    tree = ast.parse(textwrap.dedent(inspect.getsource(thing)))
+    for node in ast.walk(tree):
+        match getattr(node, "body", None):
+            case [ast.Expr(value=ast.Constant()), *_] as body:
+                body[0] = ast.Pass()
+    return ast.unparse(tree)

@@ -18,7 +18,6 @@ from ...store.run_folder import SCHEMA
 from ..devices import describe, torch_device
 from ..trial_cells import TrainingCell
 from .declared import changed
-from .trained import is_trained, trained
 
 __all__ = ["TrainingJob"]
 
@@ -61,44 +60,43 @@ class TrainingJob(CellJob):
         return Estimate(seconds=1e-3 if self._cached() else _STEP_S * steps, rows=60, measured=False)
 
     def _cached(self) -> bool:
+        from .trained import is_trained
+
         training = self.cell.training
         return is_trained(training.recipe, training.seed, **training.settings)
 
     def run(self, first: int, count: int) -> Output:
         """Train the model unless it is in the cache, and return its curve."""
+        from .trained import trained
+
         device, training = torch_device(self.device), self.cell.training
-        here = self._cached()
+        cached = self._cached()
         try:
-            found = trained(training.recipe, training.seed, device, self._tell, **training.settings)
+            model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
         except BanditsError as error:
             raise PlayError(f"replication 0: {error}") from error
         finally:
             with suppress(OSError):
                 self._news_file.unlink(missing_ok=True)
-        facts = found.facts
-        rows = [(int(step), "loss", float(loss)) for step, loss in facts["curve"]]
-        last = rows[-1][0]
-        rows += [(last, name, float(value)) for name, (value, _) in sorted(facts["gates"].items())]
-        rows.sort()
-        columns = {"replication": [0] * len(rows)} | {
-            name: [row[i] for row in rows] for i, name in enumerate(("step", "metric", "value"))
-        }
-        source = f"{facts['device']}, torch {facts['torch']}"
-        notes = [f"{self.label}: from the cache of weights, trained on {source}"] if here else []
-        said = {
+        curve, gates, torch = (model.facts[name] for name in ("curve", "gates", "torch"))
+        logged = [(step, "loss", loss) for step, loss in curve]
+        logged += [(curve[-1][0], name, float(value)) for name, (value, _) in gates.items()]
+        rows = [dict(zip(SCHEMA.names, (0, *row), strict=True)) for row in sorted(logged)]
+        note = f"{self.label}: from the cache of weights, trained on {model.facts['device']}, torch {torch}"
+        facts = {
             "device": describe(device),
-            "torch": facts["torch"],
-            "weights": [f"{training.recipe}-{found.key}: {facts['digest']}"],
-            "gates": facts["gates"],
-            "notes": notes,
+            "torch": torch,
+            "weights": [model.identity],
+            "gates": gates,
+            "notes": [note] if cached else [],
         }
-        return Output(pa.table(columns, schema=SCHEMA), None, said)
+        return Output(pa.Table.from_pylist(rows, schema=SCHEMA), None, facts)
 
     @property
     def _news_file(self) -> Path:
         return cache_folder() / "weights" / f"{self.key}.news"
 
-    def _tell(self, line: str) -> None:
+    def _write_news(self, line: str) -> None:
         with suppress(OSError):  # a disk that is full
             self._news_file.write_text(line, encoding="utf-8")
 
@@ -111,9 +109,5 @@ class TrainingJob(CellJob):
             return None
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
-        """A training is not run twice.
-
-        Raises:
-            PlayError: Always.
-        """
+        """Refuse: a training is not run twice."""
         raise PlayError(f"{self.label} is not replayed: trials name the weights that they used")

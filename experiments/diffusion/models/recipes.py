@@ -21,9 +21,8 @@ from torch import Tensor, nn
 from bandits.errors import BadParameter
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule, ddim_step, linear, scaled_linear, tweedie
-from bandits.neural.training.loop import code_of, kept_tensor
 from bandits.neural.training.recipe import Data, Draws, held_out_gate, parts
-from bandits.neural.training.trained import trained
+from bandits.neural.training.trained import code_of, kept_tensor, trained
 
 from ..styles.aggregation import together
 from . import augmentation, data, networks, prompted

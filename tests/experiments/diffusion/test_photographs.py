@@ -27,7 +27,8 @@ from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
 from bandits.neural.cache import ModelCache
 from bandits.neural.experiment import TrialCell
-from bandits.neural.pipelines import pretrained, stable_diffusion
+from bandits.neural.pipelines import pretrained
+from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 from bandits.neural.trial_job import TrialJob
 
 MODELS = ModelCache(2**28)
@@ -73,7 +74,7 @@ def test_the_last_alpha_the_offset_and_the_empty_prompt_are_the_pipelines(pipeli
     monkeypatch.setattr(restoration, "restore", spy)
     batch = Batch(1, [0], torch.device("cpu"))
     RestorePhotographs(model=str(pipeline), steps=5, prompt="abc", scale=3.0).run(batch)
-    adapter = stable_diffusion.load(pipeline)
+    adapter = StableDiffusion.load(pipeline)
     assert asked["schedule"].final_alpha == adapter.schedule.final_alpha < 1
     assert asked["offset"] == 1
     assert torch.equal(asked["cond"], adapter.prompt("abc"))
@@ -83,7 +84,7 @@ def test_the_last_alpha_the_offset_and_the_empty_prompt_are_the_pipelines(pipeli
 
 def test_as_many_steps_as_indices_start_at_the_last_one(pipeline):
     """The library breaks off there: with its offset of 1 it asks for an index 1000."""
-    adapter = stable_diffusion.load(pipeline)
+    adapter = StableDiffusion.load(pipeline)
     scheduler = diffusers.DDIMScheduler.from_config(adapter.pipeline.scheduler.config)
     scheduler.set_timesteps(1000)
     assert int(scheduler.timesteps[0]) == 1000
