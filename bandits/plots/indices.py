@@ -7,15 +7,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..errors import BadParameter, UnsupportedProblem
-from ..numerics.streams import Streams
 from ..protocol import method
-from ..simulation.cell import Cell
-from ..simulation.specs import Spec
 from .panels import Grid
 from .style import line_style
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
+
+    from ..simulation.specs import Spec
 
 __all__ = ["draw_indices"]
 
@@ -38,6 +37,9 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
         BadParameter: The environment has more arms.
         UnsupportedProblem: The agent has no index.
     """
+    from ..numerics.streams import Streams  # these import numba, which figures of logs do not need
+    from ..simulation.cell import Cell
+
     cell = Cell(environment, agent, seed, (horizon,), 1, ())
     streams = Streams(seed, 2)  # a batch has at least two replications
     world = cell.build_environment(streams)

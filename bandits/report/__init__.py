@@ -2,8 +2,9 @@
 
     write_report("results/run")      # results/run/report.html
 
-`charts` turns the log into the numbers of the curves, `tables` into HTML tables, `again` says how to run it again, and
-`page` puts the page together from these and from `assets`: styles, our script, and uPlot, which draws the curves.
+`page` puts the page of a simulation together, and `trials` that of a neural run. `charts` turns the log into the
+numbers of the curves, `tables` into HTML tables, and `again` says how to run it again. `document` wraps a page
+with `assets`: styles, our script, and uPlot, which draws the curves.
 """
 
 from __future__ import annotations

@@ -87,7 +87,7 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
     return html(
         "<div class=comparison><div class=wide><table class=matrix>"
         "<thead><tr><th scope=col>row − column</th>{heads}</tr></thead><tbody>{body}</tbody></table></div>"
-        "<p class=said aria-live=polite></p>"
+        "<p class=sentence aria-live=polite></p>"
         "<p class=note>Difference of mean {what}, row minus column, {how}. "
         "<span class=better>{better}</span> the row's agent is better, <span class=worse>{worse}</span> worse, "
         "<span class=open>(±)</span> not separated; pairs separated: {separated} of {all}, at alpha = "
@@ -113,14 +113,13 @@ def _lines(pairs: Sequence[Comparison]) -> Html:
 
 
 def _matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[Html]:
-    at = {agent: i for i, agent in enumerate(order)}
+    rank = {agent: i for i, agent in enumerate(order)}
     cells: dict[tuple[int, int], Html] = {}
     for k, pair in enumerate(pairs):
-        i, j = at[pair.agent], at[pair.other]
+        i, j = rank[pair.agent], rank[pair.other]
         kinds = ("better", "worse") if pair.separated else ("open", "open")
-        for place, kind, sign in zip(((i, j), (j, i)), kinds, _signs(pair), strict=True):
-            said = _difference(pair, sign)
-            cells[place] = html("<td class={kind} data-pair={k}>{said}</td>", kind=kind, k=k, said=said)
+        for at, kind, sign in zip(((i, j), (j, i)), kinds, _signs(pair), strict=True):
+            cells[at] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=_difference(pair, sign))
     for i, agent in enumerate(order):
         row = joined(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
         yield html("<tr><th scope=row>{n} {agent}</th>{row}</tr>", n=i + 1, agent=agent, row=row)

@@ -38,8 +38,8 @@ def written_texts(opened: NeuralLog) -> list[Html]:
     return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=joined(parts))]
 
 
-def _first(kept: Mapping[str, Mapping[int, Text]]) -> list[Text]:
-    return [texts[replication] for texts in kept.values() for replication in sorted(texts)[:MOST]]
+def _first(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
+    return [texts[replication] for texts in saved.values() for replication in sorted(texts)[:MOST]]
 
 
 def _text(text: Text) -> Html:

@@ -7,14 +7,15 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..errors import DamagedPart, NotLogged
-from ..results.claims import answers, in_one_sentence
+from ..results.claims import Answer, answers, in_one_sentence
 from ..results.trial_log import NeuralLog
 from ..results.trial_summaries import ranked
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
 from ..text.html import Html, html, joined
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
 from ..text.wording import count
-from .page import again, as_list, document, images, section, took, trouble
+from .again import again
+from .document import as_list, document, fold, header, images, notes, section, trouble
 from .tables import facts_table, table
 from .texts import written_texts
 
@@ -32,8 +33,8 @@ FIGURES: Mapping[str, str] = {  # by kind, what is said below it
 }
 HOW_SURE = "Intervals are 95 % and of each pair alone. Separated: at 5 %, corrected by Holm for the pairs of a task."
 NO_ANSWER = (
-    "no answer. No two trials of a task have a metric of which it is known whether more or less is better: name it in "
-    "the class of the trial, in larger_is_better or smaller_is_better."
+    "This run has no answer. No two trials of a task have a metric of which it is known whether more or less is "
+    "better: name it in the class of the trial, in larger_is_better or smaller_is_better."
 )
 OPEN = ("quality", "pictures")  # the others are folded
 
@@ -58,7 +59,7 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
 
 
 def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], place: str, figures: Mapping[str, str]) -> Html:
-    """Build the page of a neural run: claim, verdict, quality against work, pictures; then all else, folded.
+    """Build the page of a neural run: who won, the claim, quality against work, pictures; then all else, folded.
 
     Args:
         opened: Its log.
@@ -66,34 +67,34 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], place: str, f
         place: Run folder.
         figures: SVG by kind of figure.
     """
-    found = _comparisons(opened)
+    comparisons = _comparisons(opened)
+    outcomes = answers(opened, comparisons)
     body = [
-        _head(facts),
-        *trouble(opened, facts),
-        *_answer(opened, facts, found),
+        header(facts, "", _size(facts)),
+        *trouble(facts, opened.damaged),
+        _claim(facts["experiment"].get("claim"), outcomes),
         *_drawn(figures, OPEN),
         *written_texts(opened),
         section(
             "All numbers",
-            *_folded(opened, found),
-            *_drawn(figures, [one for one in FIGURES if one not in OPEN]),
+            *_folded(opened, comparisons),
+            *_drawn(figures, [kind for kind in FIGURES if kind not in OPEN]),
             *_trainings(opened),
         ),
-        *_notes(facts),
+        *([section("Notes", as_list(facts["notes"]))] if facts.get("notes") else []),
         *again(facts, place),
     ]
     return document(facts["experiment"]["name"], joined(body, "\n"), {})
 
 
-def _answer(opened: NeuralLog, facts: Mapping[str, Any], found: Sequence[Comparison]) -> list[Html]:
-    """The claim of the experiment, and one sentence on what this run says of it."""
-    claim, said = facts["experiment"].get("claim"), answers(opened, found)
-    lines = {"Claim": claim, "This run": f"{in_one_sentence(said)}." if said else NO_ANSWER}
-    parts = [html("<p><b>{name}:</b> {line}</p>", name=name, line=line) for name, line in lines.items() if line]
-    parts += [html("<p class=note>{note}</p>", note=HOW_SURE)] if said else []
-    if len(said) > 1:
-        parts.append(_fold("Task by task", as_list([f"{one.task}: {one.line}" for one in said])))
-    return [html("<section class=answer>{parts}</section>", parts=joined(parts))]
+def _claim(claim: str | None, outcomes: Sequence[Answer]) -> Html:
+    """The claim of the experiment, and what came out in each task."""
+    parts = [html("<p><b>Claim:</b> {claim}</p>", claim=claim)] if claim else []
+    parts += [html("<p class=winner>{line}</p>", line=f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER)]
+    parts += notes([HOW_SURE] if outcomes else [])
+    if len(outcomes) > 1:
+        parts.append(fold("Task by task", as_list([f"{outcome.task}: {outcome.line}" for outcome in outcomes])))
+    return html("<section>{parts}</section>", parts=joined(parts))
 
 
 def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
@@ -102,15 +103,11 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
     for kind in kinds:
         if kind in figures:
             drawn = joined(images({kind: figures[kind]}, [FIGURES[kind]]))
-            parts.append(drawn if kind in OPEN else _fold(kind.replace("-", " ").capitalize(), drawn))
+            parts.append(drawn if kind in OPEN else fold(kind.replace("-", " ").capitalize(), drawn))
     return parts
 
 
-def _fold(title: str, *parts: Html) -> Html:
-    return html("<details><summary>{title}</summary>{parts}</details>", title=title, parts=joined(parts))
-
-
-def _folded(opened: NeuralLog, found: Sequence[Comparison]) -> list[Html]:
+def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
     """A fold for each metric, the most telling first, with a table for each task; and one for what it cost."""
     summary, (labels, shared) = opened.summary(), opened.short_labels()
     names = {arm.first.cell: labels[arm.first.cell] if arm.first.plain else arm.label for arm in opened.arms()}
@@ -124,36 +121,25 @@ def _folded(opened: NeuralLog, found: Sequence[Comparison]) -> list[Html]:
             continue
         tables = []
         for task, rows in mine.groupby("task", sort=False):
-            pairs = [one for one in found if (one.column, one.task) == (metric, task)]
+            pairs = [pair for pair in comparisons if (pair.column, pair.task) == (metric, task)]
             tables.append(_metric(str(task), rows, names, pairs))
-        folds.append(_fold(metric, *tables))
+        folds.append(fold(metric, *tables))
     if same:
-        folds.append(html("<p class=note>The same for every trial of a task: {same}.</p>", same=", ".join(same)))
+        folds += notes([f"The same for every trial of a task: {', '.join(same)}."])
     costs = _counts(summary[summary["count"].astype(bool)])
-    folds += [_fold("What it cost", *costs)] if costs else []
+    folds += [fold("What it cost", *costs)] if costs else []
     how = (
         f"{interval_note(metrics)} Differences are paired. p-values are corrected by Holm over the comparisons of each "
-        f"metric and task.{' ' + CROSSED_NOTE if any(one.pairs for one in found) else ''}"
+        f"metric and task.{' ' + CROSSED_NOTE if any(pair.pairs for pair in comparisons) else ''}"
     )
-    return folds + [html("<p class=note>{line}</p>", line=line) for line in (*(f"All of {one}" for one in shared), how)]
+    return folds + notes([*(f"All of {parameters}" for parameters in shared), how])
 
 
-def _head(facts: Mapping[str, Any]) -> Html:
-    experiment, tuned = facts["experiment"], facts.get("tuned")
-    each = count(experiment["replications"], "replication")
-    return html(
-        "<header><h1>{name}</h1><p>{summary}</p><p>{size}, seed {seed}; status: <b>{status}</b>{took}{where}, "
-        '{started}. <a href="#again">How to run it again</a></p></header>',
-        name=experiment["name"],
-        summary=experiment.get("summary", ""),
-        size=f"{count(len(experiment['trials']), 'trial')}, "
-        + (f"{tuned['budget']:,} replications for the best {tuned['metric']}" if tuned else each),
-        seed=experiment["seed"],
-        status=facts["status"],
-        took=took(facts),
-        where=f" on {'; '.join(facts['devices'])}" if facts.get("devices") else "",
-        started=facts.get("started", ""),
-    )
+def _size(facts: Mapping[str, Any]) -> str:
+    trials = count(len(facts["experiment"]["trials"]), "trial")
+    if tuned := facts.get("tuned"):
+        return f"{trials}, {tuned['budget']:,} replications for the best {tuned['metric']}"
+    return f"{trials}, {count(facts['experiment']['replications'], 'replication')}"
 
 
 def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
@@ -165,10 +151,7 @@ def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequ
     gains = {} if reference is None else gains_over(pairs, reference)
     body = []
     for row in rows.itertuples():
-        cells: list[str] = [
-            number(row.mean),
-            interval(row.low, row.high),
-        ]
+        cells: list[str] = [number(row.mean), interval(row.low, row.high)]
         cells += _gain(gains.get(row.trial)) if reference else [number(row.median), f"{row.step:,}"]
         body.append((names[row.cell], [*cells, f"{row.replications:,}", row.networks, number(row.seconds, 3)]))
     return html(
@@ -191,26 +174,22 @@ def _comparisons(opened: NeuralLog) -> list[Comparison]:
         return []
 
 
-def _pairs(found: Sequence[Comparison]) -> Html:
-    if not found:
+def _pairs(comparisons: Sequence[Comparison]) -> Html:
+    if not comparisons:
         return Html()
-    return html(
-        "<details><summary>{separated} of {all} pairs separated at alpha = {alpha}</summary>{lines}</details>",
-        separated=sum(one.separated for one in found),
-        all=len(found),
-        alpha=f"{found[0].alpha:g}",
-        lines=as_list([one.line for one in found]),
-    )
+    separated, alpha = sum(pair.separated for pair in comparisons), comparisons[0].alpha
+    title = f"{separated} of {len(comparisons)} pairs separated at alpha = {alpha:g}"
+    return fold(title, as_list([pair.line for pair in comparisons]))
 
 
 def _counts(rows: pd.DataFrame) -> list[Html]:
     """What each arm cost: the counts that it logged, which nobody tests."""
     parts = []
     for task, mine in rows.groupby("task", sort=False):
-        found = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)
-        body = [(str(row[0]), map(count_text, row[1:])) for row in found.itertuples()]
+        means = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)
+        body = [(str(row[0]), map(count_text, row[1:])) for row in means.itertuples()]
         parts.append(
-            html("<h3>{task}</h3>{table}", task=task, table=table(["trial", *found.columns], body, "results trials"))
+            html("<h3>{task}</h3>{table}", task=task, table=table(["trial", *means.columns], body, "results trials"))
         )
     return parts
 
@@ -222,10 +201,6 @@ def _trainings(opened: NeuralLog) -> list[Html]:
         if facts.kind != "training":
             continue
         last = opened.rows(facts).to_pandas().groupby("metric")["value"].last()
-        said = ", ".join(f"{name} {number(value)}" for name, value in last.items())
-        lines.append((facts.trial, f"{said or 'not trained yet'} ({number(facts.seconds, 3)} s)"))
-    return [_fold("Trained models", facts_table(lines))] if lines else []
-
-
-def _notes(facts: Mapping[str, Any]) -> list[Html]:
-    return [section("Notes", as_list(facts["notes"]))] if facts.get("notes") else []
+        measured = ", ".join(f"{name} {number(value)}" for name, value in last.items())
+        lines.append((facts.trial, f"{measured or 'not trained yet'} ({number(facts.seconds, 3)} s)"))
+    return [fold("Trained models", facts_table(lines))] if lines else []

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -14,8 +14,17 @@ import pyarrow as pa
 from ..errors import BadParameter, did_you_mean
 from ..protocol import Bound, IntArray
 from .arms import READINGS
+from .grouping import grouped
 
-__all__ = ["CellFacts", "by_environment", "choose", "contradictions", "read_facts", "told_apart", "varied"]
+__all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "varied"]
+
+
+class Source(NamedTuple):
+    """A logged cell within one that pools several seeds: its key, its seed, and what is added to its replications."""
+
+    cell: str
+    seed: str
+    offset: int
 
 
 @dataclass(frozen=True)
@@ -44,6 +53,8 @@ class CellFacts:
         regret_unknown: Whether nobody knows the regret: the log has rewards alone.
         block: Replications that each log row stands for.
         note: What one must know of the environment to read its results; None where there is nothing.
+        pooled: Where runs of several seeds are read as one, the cells that it is made of; ``seed`` is like "1+2" then.
+        shared_seed: There, a seed that all agents of the environment have played, if there is one.
     """
 
     cell: str
@@ -69,11 +80,18 @@ class CellFacts:
     regret_unknown: bool = False
     note: str | None = None
     block: int = 1
+    pooled: tuple[Source, ...] = ()
+    shared_seed: str = ""
+
+    @property
+    def sources(self) -> tuple[Source, ...]:
+        """The logged cells that hold its replications."""
+        return self.pooled or (Source(self.cell, self.seed, 0),)
 
     @property
     def noise(self) -> str:
         """Cells with the same value, on the same environment, have the same noise in each replication."""
-        return f"{self.seed} ({self.streams})"
+        return f"{self.shared_seed or self.seed} ({self.streams})"
 
     @property
     def environment_identity(self) -> tuple[str, str]:
@@ -93,6 +111,10 @@ class CellFacts:
             nearest = int(self.checkpoints[np.argmin(np.abs(self.checkpoints - t))])
             raise BadParameter(f"round {t} was not recorded; the nearest checkpoint is {nearest}")
         return t
+
+    def position(self, at: int | None) -> int:
+        """Return the position of a round among the checkpoints; see `checkpoint`."""
+        return int(np.searchsorted(self.checkpoints, self.checkpoint(at)))
 
 
 def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellFacts]:
@@ -209,54 +231,7 @@ def _names(facts: CellFacts, kind: str) -> set[str]:
 
 def by_environment(cells: Sequence[CellFacts]) -> dict[str, list[CellFacts]]:
     """Cells of each environment, in order."""
-    groups: dict[str, list[CellFacts]] = {}
-    for facts in cells:
-        groups.setdefault(facts.environment, []).append(facts)
-    return groups
-
-
-def told_apart(cells: Iterable[CellFacts]) -> list[CellFacts]:
-    """Cells of several runs, each once, with labels that tell them apart.
-
-    What is the same environment gets one label, the first run's; what only looks alike gets its run's name added.
-    Cells of one agent on one environment that differ in seed, horizon or run say so.
-    """
-    once: dict[str, CellFacts] = {}
-    first: dict[tuple[str, str], CellFacts] = {}
-    for facts in cells:
-        once.setdefault(facts.cell, facts)
-        first.setdefault(facts.environment_identity, facts)
-    shared = [facts.environment for facts in first.values()]
-    names = {
-        identity: facts.environment if shared.count(facts.environment) == 1 else _tagged(facts.environment, _run(facts))
-        for identity, facts in first.items()
-    }
-    named = [replace(facts, environment=names[facts.environment_identity]) for facts in once.values()]
-    alike: dict[tuple[str, str], list[CellFacts]] = {}
-    for facts in named:
-        alike.setdefault((facts.environment, facts.agent), []).append(facts)
-    return [_named_among(facts, alike[facts.environment, facts.agent]) for facts in named]
-
-
-def _named_among(facts: CellFacts, alike: Sequence[CellFacts]) -> CellFacts:
-    tags: list[Callable[[CellFacts], str]] = [
-        lambda f: f"seed {f.seed}",
-        lambda f: f"T = {f.horizon:,}",
-        _run,
-        lambda f: f.run,
-    ]
-    for tag in tags if len(alike) > 1 else ():
-        if len({tag(other) for other in alike}) == len(alike):
-            return replace(facts, agent=_tagged(facts.agent, tag(facts)))
-    return facts if len(alike) == 1 else replace(facts, agent=_tagged(facts.agent, facts.cell))
-
-
-def _tagged(label: str, tag: str) -> str:
-    return f"{label} ({tag})"
-
-
-def _run(facts: CellFacts) -> str:
-    return facts.run.rstrip("/").rpartition("/")[2]
+    return grouped(cells, lambda facts: facts.environment)
 
 
 def varied(cells: Sequence[CellFacts]) -> dict[str, list[Any]]:

@@ -17,6 +17,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -28,9 +29,10 @@ from ..store.run_folder import RunFolder, warn_of_failures
 from ..text.html import html, joined
 from ..text.wording import count
 from . import families, identification, pairs, summaries
-from .cells import choose, read_facts, told_apart, varied
+from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
+from .several_runs import as_one_run
 from .tables import TextTable, as_html, as_text, summary_notes, summary_tables
 
 if TYPE_CHECKING:
@@ -73,9 +75,9 @@ class Log(Records):
         return joined(parts, "\n")
 
     def _head(self) -> list[str]:
-        places = ", ".join(folder.place for folder in self.folders) or "memory"
+        paths = ", ".join(folder.place for folder in self.folders) or "memory"
         failed = [f"  failed: {label}, {cause}" for label, cause in self.failures.values()]
-        return [f"Log of {count(len(self.cells), 'cell')} in {places}", *failed]
+        return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed]
 
     def _glance(self) -> tuple[list[TextTable], list[str]]:
         """Tables of mean regret with their notes, if they are read in a moment; else none, and why."""
@@ -85,8 +87,8 @@ class Log(Records):
             summary = self.summary().assign(run_steps_per_s=float("nan"))  # a glance is at results, not at speed
         except BanditsError as error:
             return [], [str(error)]
-        found, summary = identification.apart(self, summary)
-        tables, notes = [*found, *summary_tables(summary, self.column())], summary_notes(summary, self.cells)
+        best_arm, summary = identification.apart(self, summary)
+        tables, notes = [*best_arm, *summary_tables(summary, self.column())], summary_notes(summary, self.cells)
         more = [f"{len(tables) - MOST_TABLES} more environments: see summary()."] if len(tables) > MOST_TABLES else []
         return tables[:MOST_TABLES], [*more, *notes]
 
@@ -117,6 +119,8 @@ class Log(Records):
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
 
+        Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``.
+
         Args:
             at: Only this round; it must be a checkpoint.
             columns: Log columns to read, by default all.
@@ -126,13 +130,16 @@ class Log(Records):
         wanted = None if columns is None else list(dict.fromkeys(["replication", "t", *columns]))
         frames = []
         for facts in self.cells:
-            for _, table in self._reader.tables(facts.cell, wanted):
-                rows = table if at is None else table.filter(pc.equal(table["t"], facts.checkpoint(at)))
-                frame = rows.to_pandas()
-                frame.insert(0, "agent", facts.agent)
-                frame.insert(0, "environment", facts.environment)
-                frame.insert(0, "cell", facts.cell)
-                frames.append(frame)
+            for source in facts.sources:
+                for _, table in self._reader.tables(replace(facts, pooled=(source,)), wanted):
+                    rows = table if at is None else table.filter(pc.equal(table["t"], facts.checkpoint(at)))
+                    frame = rows.to_pandas()
+                    if facts.pooled:
+                        frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
+                    frame.insert(0, "agent", facts.agent)
+                    frame.insert(0, "environment", facts.environment)
+                    frame.insert(0, "cell", facts.cell)
+                    frames.append(frame)
         if not frames:
             return pd.DataFrame(columns=["cell", "environment", "agent", "replication", "t", *(columns or ())])
         return pd.concat(frames, ignore_index=True)
@@ -147,11 +154,11 @@ class Log(Records):
         """
         from pyarrow import dataset
 
-        wanted = {facts.cell for facts in self.cells}
-        found = [folder.dataset(wanted) for folder in self.folders]
-        if not (some := [one for one in found if one is not None]):
+        wanted = {source.cell for facts in self.cells for source in facts.sources}
+        datasets = [rows for folder in self.folders if (rows := folder.dataset(wanted)) is not None]
+        if not datasets:
             raise RunFolderError(self.why_empty())
-        return some[0] if len(some) == 1 else dataset.dataset(some)
+        return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
 
     summary = summaries.summary
     pivot = families.pivot
@@ -169,9 +176,9 @@ class Log(Records):
 def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Any:
     """Open the log of one run, or of several runs as one log.
 
-    Returns a `Log`; for neural runs, a `bandits.results.trial_log.NeuralLog`. If several runs share a cell, their
-    replications are combined (not those of neural runs). The runs may differ in agents, environments, horizon or seed;
-    labels then show the difference. If cells failed, a `bandits.errors.FailureWarning` says which and why, and tables
+    Returns a `Log`; for neural runs, a `bandits.results.trial_log.NeuralLog`. If several runs share a cell, or
+    play it with different seeds, its replications are combined (not those of neural runs). The runs may differ in
+    agents, environments or horizon. If cells failed, a `bandits.errors.FailureWarning` says which and why, and tables
     contain NaN for them.
 
     Args:
@@ -187,9 +194,9 @@ def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False
 
 
 def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
-    places = _places(place)
-    folders, cells = [RunFolder.open(one) for one in places], []
-    neural = [folder.facts()["experiment"].get("kind") == "neural" for folder in folders]
+    folders, cells = [RunFolder.open(path) for path in _paths(place)], []
+    runs = {folder.place: folder.facts() for folder in folders}
+    neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]
     if all(neural):
         from .trial_log import open_log
 
@@ -197,14 +204,12 @@ def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
     if any(neural):
         raise RunFolderError("some of these runs are neural and others are not: open them separately")
     for folder in folders:
-        facts = folder.facts()
+        facts = runs[folder.place]
         try:
             cells += read_facts(folder.cells(), facts["timing"], folder.place, facts["streams"])
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
-    blocks = {facts.cell: facts.block for facts in cells}
-    reader = Reader(folders, skip_damaged=skip_damaged, blocks=blocks)
-    return Log(told_apart(cells) if len(folders) > 1 else cells, reader)
+    return Log(as_one_run(cells, runs) if len(folders) > 1 else cells, Reader(folders, skip_damaged=skip_damaged))
 
 
 def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Log:
@@ -222,13 +227,13 @@ def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool 
     return opened
 
 
-def _places(place: str | Path | Sequence[str | Path]) -> list[str]:
-    """Every place once: a list as it is, a pattern as the run folders that match it."""
+def _paths(place: str | Path | Sequence[str | Path]) -> list[str]:
+    """Every run folder once: a list as it is, a pattern as the run folders that match it."""
     if not isinstance(place, str | Path):
-        found = list(dict.fromkeys(str(one) for given in place for one in _places(given)))
-        if not found:
+        paths = list(dict.fromkeys(str(path) for entry in place for path in _paths(entry)))
+        if not paths:
             raise RunFolderError("no run to open: the list is empty")
-        return found
+        return paths
     text = str(place)
     if "://" in text or not any(c in text for c in "*?["):
         return [text]
@@ -236,7 +241,7 @@ def _places(place: str | Path | Sequence[str | Path]) -> list[str]:
         if Path(text).exists():
             return [text]
         below = Path(Path(text).anchor)
-        runs = sorted(str(found) for found in below.glob(text[len(below.anchor) :]) if (found / "run.json").is_file())
+        runs = sorted(str(path) for path in below.glob(text[len(below.anchor) :]) if (path / "run.json").is_file())
     except (OSError, ValueError):  # longer than a name can be, or no pattern, such as a**
         runs = []
     if not runs:

@@ -14,7 +14,7 @@ from ..numerics.arrays import FloatArray, IntArray
 from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
 from ..statistics.intervals import chance_of_least_mean, no_surer, share_best
 from ..statistics.sequential import judge
-from ..statistics.significance import gaps
+from ..statistics.significance import gaps, shared
 from ..text.comparisons import verdict_line
 from ..text.wording import count
 from .cells import CellFacts, by_environment, read_facts
@@ -245,11 +245,11 @@ def common_values(log: Records, cells: Sequence[CellFacts], column: str, t: int)
     """
     if len({facts.noise for facts in cells}) > 1:
         raise BadParameter(f"agents on {cells[0].environment} were played with different seeds: they share nothing")
-    found = [(log.evidence if facts.block > 1 else log.values)(facts, column, t) for facts in cells]
-    common = found[0][0]
-    for replications, _ in found[1:]:
-        common = np.intersect1d(common, replications, assume_unique=True)
-    return common, np.column_stack([values[np.searchsorted(replications, common)] for replications, values in found])
+    columns = [(log.evidence if facts.block > 1 else log.values)(facts, column, t) for facts in cells]
+    common = columns[0][0]
+    for replications, _ in columns[1:]:
+        common = common[shared(common, replications)[0]]
+    return common, np.column_stack([values[shared(replications, common)[0]] for replications, values in columns])
 
 
 def _common_round(cells: Sequence[CellFacts], at: int | None) -> int:

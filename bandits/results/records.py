@@ -11,10 +11,18 @@ import numpy as np
 
 from ..errors import BadParameter, NotLogged
 from ..numerics.arrays import FloatArray, IntArray
-from ..statistics.intervals import check_level, half_width, log_slopes, mean_interval, quantile_interval, quantiles
+from ..statistics.intervals import (
+    Interval,
+    check_level,
+    half_width,
+    log_slopes,
+    mean_interval,
+    quantile_interval,
+    quantiles,
+)
+from ..store.outline import Outline, last_decades
 from ..store.run_folder import RunFolder, why_empty
 from .cells import CellFacts
-from .digest import Digest, digested, last_decades
 from .one_log import pseudo_values
 from .reader import Reader
 
@@ -76,7 +84,7 @@ class Records:
 
     @property
     def agent_labels(self) -> list[str]:
-        """Labels of the agents, in order of declaration: their places choose the colours of all figures."""
+        """Labels of the agents, in order of declaration: their positions choose the colours of all figures."""
         return list(dict.fromkeys(facts.agent for facts in self.cells))
 
     @property
@@ -97,9 +105,9 @@ class Records:
     @property
     def failures(self) -> dict[str, tuple[str, str]]:
         """Label and cause of each cell that failed in the last call of its run, by key."""
-        keys = {facts.cell for facts in self.cells}
-        found = [failure for folder in self.folders for failure in folder.facts()["failures"]]
-        return {f["cell"]: (f.get("label", ""), f.get("cause", "")) for f in found if f.get("cell") in keys}
+        keys = {source.cell: facts.cell for facts in self.cells for source in facts.sources}
+        failures = [failure for folder in self.folders for failure in folder.facts()["failures"]]
+        return {keys[f["cell"]]: (f["label"], f["cause"]) for f in failures if f["cell"] in keys}
 
     def column(self, asked: str | None = None) -> str:
         """The log column to look at: the one asked for, else regret, or reward where some regret is unknown."""
@@ -107,7 +115,7 @@ class Records:
 
     def logs(self, facts: CellFacts, column: str) -> bool:
         """Whether the log of a cell has a column; always true for a cell without replications."""
-        return self._reader.has(facts.cell, column)
+        return self._reader.has(facts, column)
 
     def values(self, facts: CellFacts, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the finished replications, (R,), and the values of a column.
@@ -130,14 +138,11 @@ class Records:
                 f"given. Look at the reward (--column reward)"
             )
         try:
-            numbers, values = self._reader.values(facts, column, at)
+            return self._reader.values(facts, column, at)
         except NotLogged:
             if not self._only_others_log(facts, column):
                 raise
             return np.zeros(0, dtype=np.int64), np.zeros((0, facts.checkpoints.size) if at is None else 0)
-        if values.ndim > (2 if at is None else 1):
-            raise NotLogged(f"{column} has several values per round: Log.to_pandas returns them")
-        return numbers, values
 
     def evidence(self, facts: CellFacts, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Like `values`, for means, with their intervals and tests.
@@ -150,8 +155,8 @@ class Records:
         numbers, values = self.values(facts, column, at)
         if not (len(values) and self.replays_log(facts, column)):
             return numbers, values
-        j = slice(None) if at is None else [int(np.searchsorted(facts.checkpoints, facts.checkpoint(at)))]
-        halves = np.concatenate([block[:, j] for _, block in self._reader.blocks(facts, "halves")]).astype(np.float64)
+        j = slice(None) if at is None else [facts.position(at)]
+        halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
         found = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
         return np.arange(len(found)), found if at is None else found[:, 0]
@@ -169,40 +174,35 @@ class Records:
             found = mean_interval(self.evidence(facts, column)[1])
             sd = values.std(axis=0, ddof=1) if len(values) > 1 else np.full(facts.checkpoints.size, np.nan)
             return Curve(facts.checkpoints, found.mean, found.high - found.mean, sd, len(values))
-        read = self._digest(facts, column)
-        n, squares, nothing = len(read.replications), read.squares, np.full(facts.checkpoints.size, np.nan)
-        mean = read.mean if n else nothing
-        sd = np.sqrt(squares / (n - 1)) if n > 1 else nothing
+        outline = self._outline(facts, column)
+        n, sd = len(outline.last), outline.sd[:-1]
         half = half_width(sd, n)
         if facts.block > 1 and n:
-            inside = self._digest(facts, f"{column}_sd")
-            squares = facts.block * (squares + n * inside.mean**2 + inside.squares)
-            sd = np.sqrt(squares / (n * facts.block - 1))
-        return Curve(facts.checkpoints, mean, half, sd, n * facts.block)
+            inside = self._outline(facts, f"{column}_sd")
+            squares = facts.block * (outline.squares + n * inside.mean**2 + inside.squares)
+            sd = np.sqrt(squares[:-1] / (n * facts.block - 1))
+        return Curve(facts.checkpoints, outline.mean[:-1].copy(), half, sd, n * facts.block)
 
-    def slopes(self, facts: CellFacts, decades: float = 1.0) -> FloatArray:
-        """Growth of the regret per unit of ln t in the last decades of rounds, of each replication or block: (R,)."""
-        if decades == 1.0 and not facts.regret_unknown:
-            return self._digest(facts, "regret").slopes
-        late = last_decades(facts, decades)
-        return log_slopes(facts.checkpoints[late], self.evidence(facts, "regret")[1][:, late])
+    def growth(self, facts: CellFacts, decades: float = 1.0, level: float = 0.95) -> Interval:
+        """Mean growth of the regret per unit of ln t in the last decades of rounds, over replications or blocks."""
+        if decades != 1.0 or facts.regret_unknown:
+            late = last_decades(facts.checkpoints, decades)
+            return mean_interval(log_slopes(facts.checkpoints[late], self.evidence(facts, "regret")[1][:, late]), level)
+        outline = self._outline(facts, "regret")
+        n, mean = len(outline.last), outline.mean[-1]
+        half = half_width(outline.sd[-1], n, level)
+        return Interval(mean, mean - half, mean + half, level, "t", n)
 
     def band(self, facts: CellFacts, kind: BandKind = "t", column: str | None = None, level: float = 0.95) -> Band:
         """Return the mean or median of a column over time, with an interval; see `Band` for the kinds."""
         column = self.column(column)
-        _, values = self.values(facts, column)
-        if facts.block > 1 and kind == "median":
+        if kind == "median" and facts.block > 1:
             raise BadParameter("a summarised log has no interval for the median: choose band t or quantiles")
-        if facts.block > 1:
-            values = values if kind == "quantiles" else self.evidence(facts, column)[1]
-            found = band_of(facts.checkpoints, values, kind, level)
-            return replace(found, replications=facts.block * len(values))
-        if kind == "quantiles" or not self.replays_log(facts, column):
-            return band_of(facts.checkpoints, values, kind, level)
-        if kind == "median":
+        if kind == "median" and self.replays_log(facts, column):
             raise BadParameter(f"on {facts.environment} all replications replay one log: choose band t or quantiles")
-        found = band_of(facts.checkpoints, self.evidence(facts, column)[1], kind, level)
-        return replace(found, replications=len(values))
+        _, values = (self.values if kind == "quantiles" else self.evidence)(facts, column)
+        played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
+        return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 
     def ratio(self, facts: CellFacts) -> Curve | None:
         """Mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
@@ -224,9 +224,9 @@ class Records:
         Raises:
             NotLogged: The run did not record pulls.
         """
-        j = int(np.searchsorted(facts.checkpoints, facts.checkpoint(at)))
+        j = facts.position(at)
         try:
-            found = [values[:, j] for _, values in self._reader.blocks(facts, "pulls")]
+            found = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
         except NotLogged:
             raise NotLogged(
                 "the run did not record how often each arm was played: run it again with --pulls "
@@ -234,14 +234,14 @@ class Records:
             ) from None
         return np.concatenate(found) if found else np.empty((0, 0), dtype=np.int64)
 
-    def _digest(self, facts: CellFacts, column: str) -> Digest:
+    def _outline(self, facts: CellFacts, column: str) -> Outline:
         """Like that of the reader, and empty where only other cells have the column."""
         try:
-            return self._reader.digest(facts, column)
+            return self._reader.outline(facts, column)[1]
         except NotLogged:
             if not self._only_others_log(facts, column):
                 raise
-            return digested(facts, column, ())
+            return Outline.joined((), facts.checkpoints.size)
 
     def _only_others_log(self, facts: CellFacts, column: str) -> bool:
         """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""
@@ -249,7 +249,7 @@ class Records:
             return False
         for other in self.cells:
             with suppress(NotLogged):
-                if next(self._reader.tables(other.cell, [column]), None) is not None:
+                if next(self._reader.tables(other, [column]), None) is not None:
                     return True
         return False
 

@@ -19,8 +19,8 @@ from ..statistics.intervals import (
     log_slopes,
     mean_interval,
 )
+from ..store.outline import last_decades
 from .cells import CellFacts, by_environment
-from .digest import last_decades
 from .records import Records
 
 if TYPE_CHECKING:
@@ -117,7 +117,7 @@ def summary(
 def _sd(log: Records, facts: CellFacts, column: str, t: int, values: FloatArray) -> float:
     """Standard deviation of single replications at one round."""
     if facts.block > 1 and np.isfinite(values).all():
-        return float(log.curve(facts, column).sd[np.searchsorted(facts.checkpoints, t)])
+        return float(log.curve(facts, column).sd[facts.position(t)])
     return float(values.std(ddof=1)) if len(values) > 1 else NAN
 
 
@@ -193,8 +193,8 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         raise BadParameter(f"decades must be positive, got {decades}")
     rows = []
     for facts in log.cells:
-        t = facts.checkpoints[last_decades(facts, decades)]
-        found = mean_interval(log.slopes(facts, decades), level)
+        t = facts.checkpoints[last_decades(facts.checkpoints, decades)]
+        found = log.growth(facts, decades, level)
         known = None if facts.bound is None else facts.bound.at(t)[None, :]
         bound = NAN if known is None else float(log_slopes(t, known)[0])
         ratio, ratio_low, ratio_high = _over_bound(found, bound)

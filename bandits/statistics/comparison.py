@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any
 
@@ -21,7 +21,7 @@ from ..text.wording import count
 from .correction import holm
 from .crossed import crossed_mean
 from .intervals import check_level
-from .significance import TestResult, gaps, independent_test, paired_p_values, paired_test, replications_needed
+from .significance import TestResult, gaps, independent_test, paired_p_values, paired_test, replications_needed, shared
 
 __all__ = [
     "LARGER_IS_BETTER",
@@ -81,7 +81,20 @@ class Sample:
         )
 
 
-Test = tuple[Sample, Sample, TestResult, str | None]  # of two agents, and what was paired, where not replications
+@dataclass(frozen=True)
+class _Test:
+    """A test of two agents, seen from the one with the better mean; the fields are those of `Comparison`."""
+
+    agent: str
+    other: str
+    paired: bool
+    pairs: str | None
+    result: TestResult
+
+    def needed(self, alpha: float, power: float) -> float:
+        """Replications of each agent that would separate them; without pairs the difference varies by both spreads."""
+        effect = self.result.effect_size if self.paired else self.result.effect_size / math.sqrt(2)
+        return math.inf if self.pairs else replications_needed(effect, alpha, power)
 
 
 @dataclass(frozen=True)
@@ -144,11 +157,11 @@ class Comparison:
     @property
     def line(self) -> str:
         """The comparison in plain words."""
-        return pair_line(asdict(self))
+        return pair_line(vars(self))
 
     def as_row(self) -> dict[str, Any]:
         """Every field and the line: a row of `bandits.Log.compare`."""
-        row = asdict(self) | {"line": self.line}
+        row = vars(self) | {"line": self.line}
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
         return row
@@ -178,15 +191,18 @@ def compare_samples(
 
     Whether larger is better is known by the name of the column, unless it is given; of other names nobody knows it, and
     the first agent is the one with the lower mean. With ``against``, the label of one agent, the family is that agent's
-    comparisons with each other one. With ``only``, the family is whole, and that agent's comparisons are returned.
+    comparisons with each other one. With ``only`` instead, the family is whole, and that agent's comparisons are
+    returned.
     """
     judged = column in LARGER_IS_BETTER | SMALLER_IS_BETTER if judged is None else judged
     check_level(alpha, "alpha")
     check_level(level)
     sign = cost_sign(column) if larger_is_better is None else -1.0 if larger_is_better else 1.0
     ordered = sorted(samples, key=lambda sample: sign * float(sample.values.mean()))
-    tests, rest = _tests(ordered, level, sign, against, only)
-    p_holm = holm(np.concatenate([[found.p for _, _, found, _ in tests], rest]))
+    tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, only if against is None else against)]
+    others = [] if only is None else [sample for sample in ordered if sample.agent != only]
+    rest = _p_values(others, sign)
+    p_holm = holm(np.concatenate([[test.result.p for test in tests], rest]))
     family = len(p_holm)
     return [
         Comparison(
@@ -194,28 +210,28 @@ def compare_samples(
             t=t,
             at_horizon=t == horizon,
             column=column,
-            agent=agent,
-            other=other,
-            gain=found.difference,
-            low=found.low,
-            high=found.high,
+            agent=test.agent,
+            other=test.other,
+            gain=test.result.difference,
+            low=test.result.low,
+            high=test.result.high,
             level=level,
-            effect_size=found.effect_size,
-            p=found.p,
+            effect_size=test.result.effect_size,
+            p=test.result.p,
             p_holm=float(corrected),
             family=family,
             alpha=alpha,
             separated=bool(corrected <= alpha),
-            replications=found.replications,
-            paired=paired,
-            replications_80=math.inf if pairs else _needed(found, alpha / family, 0.8, paired),
-            replications_90=math.inf if pairs else _needed(found, alpha / family, 0.9, paired),
+            replications=test.result.replications,
+            paired=test.paired,
+            replications_80=test.needed(alpha / family, 0.8),
+            replications_90=test.needed(alpha / family, 0.9),
             when=when,
             judged=judged,
-            pairs=pairs,
-            enough=found.enough,
+            pairs=test.pairs,
+            enough=test.result.enough,
         )
-        for (agent, other, paired, pairs, found), corrected in zip(map(_best_first, tests), p_holm, strict=False)
+        for test, corrected in zip(tests, p_holm, strict=False)
     ]
 
 
@@ -240,39 +256,36 @@ def reference_of(pairs: Sequence[Comparison]) -> str | None:
     """The agent that all of several pairs have in common."""
     if len(pairs) < 2:
         return None
-    common = set.intersection(*({one.agent, one.other} for one in pairs))
+    common = set.intersection(*({pair.agent, pair.other} for pair in pairs))
     return common.pop() if common else None
 
 
 def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
     """By agent, how much better than the reference it is."""
-    found = {}
-    for one in pairs:
-        agent = one.other if one.agent == reference else one.agent
-        mean, low, high = (one.gain, one.low, one.high)
-        if one.agent == reference:
+    gains = {}
+    for pair in pairs:
+        agent = pair.other if pair.agent == reference else pair.agent
+        mean, low, high = (pair.gain, pair.low, pair.high)
+        if pair.agent == reference:
             mean, low, high = -mean, -high, -low
-        found[agent] = Gain(mean, low, high, one.p_holm, one.separated)
-    return found
+        gains[agent] = Gain(mean, low, high, pair.p_holm, pair.separated)
+    return gains
 
 
-def _tests(
-    ordered: Sequence[Sample], level: float, sign: float, against: str | None, only: str | None
-) -> tuple[list[Test], FloatArray]:
-    """The tests that are asked for, and p-values of the rest of the family."""
-    pairs = list(combinations(ordered, 2))
-    if against is not None:
-        pairs = [(a, b) for a, b in pairs if against in (a.agent, b.agent)]
-    asked = [(a, b) for a, b in pairs if only is None or only in (a.agent, b.agent)]
-    tests = [(a, b, *_test(a, b, level, sign)) for a, b in asked]
-    if len(asked) == len(pairs):
-        return tests, np.zeros(0)
-    others = [one for one in ordered if one.agent != only]
-    if against is None and len(others[0].values) <= TOGETHER and all(_alike(one, others[0]) for one in others):
-        values = sign * np.stack([one.values for one in others])
-        return tests, np.concatenate([paired_p_values(row, values[i + 1 :]) for i, row in enumerate(values)])
-    rest = [(a, b) for a, b in pairs if only not in (a.agent, b.agent)]
-    return tests, np.array([_test(a, b, level, sign)[0].p for a, b in rest])
+def _pairs_with(samples: Sequence[Sample], agent: str | None) -> list[tuple[Sample, Sample]]:
+    """The pairs of one agent, or all pairs, in the order of the samples."""
+    if agent is None:
+        return list(combinations(samples, 2))
+    mine = [i for i, sample in enumerate(samples) if sample.agent == agent]
+    return [(samples[min(i, j)], samples[max(i, j)]) for i in mine for j in range(len(samples)) if j != i]
+
+
+def _p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
+    """The p-values of all pairs."""
+    if samples and len(samples[0].values) <= TOGETHER and all(_alike(sample, samples[0]) for sample in samples):
+        values = sign * np.stack([sample.values for sample in samples])
+        return np.concatenate([paired_p_values(row, values[i + 1 :]) for i, row in enumerate(values)])
+    return np.array([_test(a, b, 0.95, sign).result.p for a, b in combinations(samples, 2)])
 
 
 def _alike(a: Sample, b: Sample) -> bool:
@@ -281,23 +294,19 @@ def _alike(a: Sample, b: Sample) -> bool:
     return together and np.array_equal(a.replications, b.replications)
 
 
-def _best_first(test: Test) -> tuple[str, str, bool, str | None, TestResult]:
-    """A test seen from the agent with the better mean: labels, whether it is paired, what is paired, the result."""
-    a, b, found, pairs = test
-    paired = a.crossed is not None or b.crossed is not None or a.noise == b.noise
-    if found.difference < 0:
-        return b.agent, a.agent, paired, pairs, _turned(found)
-    return a.agent, b.agent, paired, pairs, found
-
-
-def _test(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str | None]:
-    """The test that fits the two, and what was paired, in words, where it is not replications."""
-    if a.crossed is not None or b.crossed is not None:
-        return _crossed_test(a, b, level, sign)
-    if a.noise != b.noise:
-        return independent_test(sign * a.values, sign * b.values, level), a.pairs
-    _, in_a, in_b = np.intersect1d(a.replications, b.replications, assume_unique=True, return_indices=True)
-    return paired_test(sign * a.values[in_a], sign * b.values[in_b], level), a.pairs
+def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
+    """The test that fits the two."""
+    crossed, pairs = a.crossed is not None or b.crossed is not None, a.pairs
+    if crossed:
+        result, pairs = _crossed_test(a, b, level, sign)
+    elif a.noise == b.noise:
+        in_a, in_b = shared(a.replications, b.replications)
+        result = paired_test(sign * a.values[in_a], sign * b.values[in_b], level)
+    else:
+        result = independent_test(sign * a.values, sign * b.values, level)
+    if result.difference < 0:
+        a, b, result = b, a, _turned(result)
+    return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
 def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str]:
@@ -312,20 +321,16 @@ def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[Test
     _, in_a, in_b = np.intersect1d(*keys, assume_unique=True, return_indices=True)
     gap = gaps(sign * a.values[in_a], sign * b.values[in_b])
     items = a.crossed[0][in_a] if tells else b.crossed[0][in_b]
-    found = crossed_mean(gap, items, a.networks[in_a], level)
-    effect = found.mean / found.sd if found.sd else math.copysign(math.inf, found.mean) if found.mean else 0.0
-    result = TestResult(found.mean, found.low, found.high, effect, found.p, found.sd, found.values)
-    of = f"{count(found.items, 'item')}, {count(found.networks, 'network')}"
-    return result, f"{count(found.values, 'pair')} ({of})"
+    estimate = crossed_mean(gap, items, a.networks[in_a], level)
+    effect = (
+        estimate.mean / estimate.sd if estimate.sd else math.copysign(math.inf, estimate.mean) if estimate.mean else 0.0
+    )
+    result = TestResult(estimate.mean, estimate.low, estimate.high, effect, estimate.p, estimate.sd, estimate.values)
+    of = f"{count(estimate.items, 'item')}, {count(estimate.networks, 'network')}"
+    return result, f"{count(estimate.values, 'pair')} ({of})"
 
 
-def _turned(found: TestResult) -> TestResult:
+def _turned(result: TestResult) -> TestResult:
     """The same comparison seen from the other agent."""
-    low, high = -found.high, -found.low
-    return replace(found, difference=-found.difference, low=low, high=high, effect_size=-found.effect_size)
-
-
-def _needed(found: TestResult, alpha: float, power: float, paired: bool) -> float:
-    """Replications of each agent; without pairs the difference varies by both agents' spreads."""
-    effect = found.effect_size if paired else found.effect_size / math.sqrt(2)
-    return replications_needed(effect, alpha, power)
+    low, high = -result.high, -result.low
+    return replace(result, difference=-result.difference, low=low, high=high, effect_size=-result.effect_size)

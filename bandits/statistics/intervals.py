@@ -183,6 +183,7 @@ def share_best(values: FloatArray) -> FloatArray:
     """
     if len(values) == 0 or not np.isfinite(values).all():
         return np.full(values.shape[1], np.nan)
+    values = np.asfortranarray(values)  # numpy is slow along rows of a few agents
     least = values == values.min(axis=1, keepdims=True)
     share: FloatArray = (least / least.sum(axis=1, keepdims=True)).mean(axis=0)
     return share
@@ -238,7 +239,7 @@ def log_slopes(t: IntArray, values: FloatArray) -> FloatArray:
     x = x - x.mean() if x.size else x
     if x.size < 2:
         return np.full(len(values), np.nan)
-    slopes: FloatArray = values @ (x / (x @ x))
+    slopes: FloatArray = np.einsum("rc,c->r", values, x / (x @ x))  # @ would wake the threads of BLAS in every worker
     return slopes
 
 

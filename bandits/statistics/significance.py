@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from ..numerics.arrays import FloatArray
+from ..numerics.arrays import FloatArray, IntArray
 
 __all__ = [
     "TestResult",
@@ -17,6 +17,7 @@ __all__ = [
     "paired_p_values",
     "paired_test",
     "replications_needed",
+    "shared",
     "t_tests",
 ]
 
@@ -56,6 +57,14 @@ def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
     return gap
 
 
+def shared(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
+    """Where the numbers that two increasing arrays have in common stand in each, as an index."""
+    if np.array_equal(first, second):  # the usual case, without sorting or copying
+        return slice(None), slice(None)
+    _, in_first, in_second = np.intersect1d(first, second, assume_unique=True, return_indices=True)
+    return in_first, in_second
+
+
 def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
     """Paired t test of two agents on the same replications, (R,) each.
 
@@ -67,7 +76,7 @@ def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> T
     gap = gaps(first, second)
     if n < 2:
         return _unknown(float(gap.mean()) if n else math.nan, n)
-    difference, low, high, p = (float(found[0]) for found in t_tests(gap[:, None], 1 - level))
+    difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
     sd = float(gap.std(ddof=1)) if low < high else 0.0
     effect = difference / sd if sd else math.copysign(math.inf, difference) if difference else 0.0
     return TestResult(difference, low, high, effect, p, sd, n, cochran(gap) if sd else 0.0)
@@ -77,8 +86,8 @@ def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
     """The p-values of `paired_test` for one agent, (R,), and each of others, (m, R); together they take less time."""
     if len(first) < 2 or not len(others):
         return np.full(len(others), np.nan)
-    found: FloatArray = t_tests(gaps(first, others).T, 0.05)[3]
-    return np.where(np.isfinite(others).all(axis=1) & np.isfinite(first).all(), found, np.nan)
+    p: FloatArray = t_tests(gaps(first, others).T, 0.05)[3]
+    return np.where(np.isfinite(others).all(axis=1) & np.isfinite(first).all(), p, np.nan)
 
 
 def cochran(values: FloatArray) -> float:
@@ -88,7 +97,8 @@ def cochran(values: FloatArray) -> float:
     others make a distribution skewed, such as those of an agent that rarely finds the best arm.
     """
     spread = values - values.mean()
-    return float(25.0 * (spread**3).mean() ** 2 / (spread**2).mean() ** 3)
+    squares = spread**2  # spread**3 would take many times as long
+    return float(25.0 * (squares * spread).mean() ** 2 / squares.mean() ** 3)
 
 
 def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
@@ -130,10 +140,10 @@ def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95)
         effect = math.copysign(math.inf, difference) if difference else 0.0
         p = min(1.0, 2 / math.comb(len(first) + len(second), len(first))) if difference else 1.0
         return TestResult(difference, difference, difference, effect, p, 0.0, n)
-    found = stats.ttest_ind(second, first, equal_var=False)
-    low, high = found.confidence_interval(level)
+    welch = stats.ttest_ind(second, first, equal_var=False)
+    low, high = welch.confidence_interval(level)
     effect = difference / (spread / math.sqrt(2))
-    return TestResult(difference, float(low), float(high), effect, float(found.pvalue), spread, n)
+    return TestResult(difference, float(low), float(high), effect, float(welch.pvalue), spread, n)
 
 
 def _unknown(difference: float, n: int) -> TestResult:

@@ -17,8 +17,8 @@ STALE_S = 86_400.0
 
 def cache_folder() -> Path:
     """``BANDITS_CACHE``, or ``bandits`` in the platform's folder for caches."""
-    if given := os.environ.get("BANDITS_CACHE"):
-        return Path(given)
+    if path := os.environ.get("BANDITS_CACHE"):
+        return Path(path)
     if sys.platform == "win32":
         return Path(os.environ.get("LOCALAPPDATA", Path.home() / "AppData/Local")) / "bandits"
     if sys.platform == "darwin":
@@ -52,11 +52,11 @@ def remove_leftovers(folder: Path) -> None:
 
 
 def _writer_is_gone(name: str) -> bool:
-    found = re.search(r"\.([^.]*)-(\d+)\.tmp$", name)
-    if found is None or found[1] != _host() or sys.platform == "win32":  # there asking would end the process
+    match = re.search(r"\.([^.]*)-(\d+)\.tmp$", name)
+    if match is None or match[1] != _host() or sys.platform == "win32":  # there asking would end the process
         return False
     try:
-        os.kill(int(found[2]), 0)
+        os.kill(int(match[2]), 0)
     except ProcessLookupError:
         return True
     except (OSError, OverflowError):  # it lives, and is another user's; or no number of a process

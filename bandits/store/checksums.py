@@ -16,22 +16,22 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-__all__ = ["column_crc32", "in_one_piece", "seal", "unseal"]
+__all__ = ["as_numpy", "column_crc32", "in_one_piece", "verified", "with_checksum"]
 
 
-def seal(facts: Mapping[str, Any]) -> dict[str, Any]:
+def with_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Facts with a checksum over all of them."""
     bare = {name: value for name, value in facts.items() if name != "crc32"}
     return bare | {"crc32": crc32(json.dumps(bare).encode())}
 
 
-def unseal(facts: Mapping[str, Any]) -> dict[str, Any]:
+def verified(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Facts without their checksum, if they have one.
 
     Raises:
-        ValueError: They are not those that were sealed.
+        ValueError: The checksum is that of other facts.
     """
-    if "crc32" in facts and seal(facts)["crc32"] != facts["crc32"]:
+    if "crc32" in facts and with_checksum(facts)["crc32"] != facts["crc32"]:
         raise ValueError("its checksum does not match")
     return {name: value for name, value in facts.items() if name != "crc32"}
 
@@ -41,6 +41,13 @@ def in_one_piece(values: pa.Array | pa.ChunkedArray) -> pa.Array:
     if not isinstance(values, pa.ChunkedArray):
         return values
     return values.chunk(0) if values.num_chunks == 1 else values.combine_chunks()
+
+
+def as_numpy(values: pa.Array) -> Any:
+    """The values of an array; `to_numpy` would import pandas first, in every worker."""
+    if not values.null_count and (pa.types.is_integer(values.type) or pa.types.is_floating(values.type)):
+        return np.from_dlpack(values)
+    return np.ascontiguousarray(values.to_numpy(zero_copy_only=False))
 
 
 def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
@@ -54,8 +61,5 @@ def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
     if pa.types.is_string(values.type) or pa.types.is_large_string(values.type):
         coded = values.dictionary_encode()
         return crc32(json.dumps(coded.dictionary.to_pylist()).encode(), column_crc32(coded.indices, start))
-    if pa.types.is_integer(values.type) or pa.types.is_floating(values.type):
-        numbers = np.from_dlpack(values)  # `to_numpy` would import pandas first, in every worker
-    else:
-        numbers = np.ascontiguousarray(values.to_numpy(zero_copy_only=False))
+    numbers = as_numpy(values)
     return crc32(numbers.data, crc32(numbers.dtype.str.encode(), start))

@@ -173,10 +173,10 @@ class Folder:
     def _names(self, below: str = "") -> list[str]:
         self._forget_listings()
         try:
-            found = self._fs.get_file_info(fs.FileSelector(self._path(below), allow_not_found=True))
+            entries = self._fs.get_file_info(fs.FileSelector(self._path(below), allow_not_found=True))
         except FileNotFoundError:  # somebody makes the folder at this moment
             return []
-        return sorted(info.base_name for info in found)
+        return sorted(info.base_name for info in entries)
 
     def _has(self, name: str) -> bool:
         self._forget_listings()

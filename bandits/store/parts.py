@@ -2,6 +2,14 @@
 
 The metadata of its schema has the key ``bandits``: JSON that names the cell and has a checksum of each column. Both are
 checked whenever a part is read. Files of version 0.1.0 say nothing of the kind, and are read in runs of that time.
+
+Decoding a column takes about as long as playing a cheap agent. So a large part also holds the `Outline` of its regret,
+as a small Parquet file between its rows and its footer, where other readers do not look:
+
+    rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
+
+It stands in for the column only while a checksum says that the bytes of the column and of the footer are as they were
+written. Otherwise the column is decoded, which finds the damage.
 """
 
 from __future__ import annotations
@@ -12,12 +20,14 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
+from zlib import crc32
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from .checksums import column_crc32, in_one_piece, seal, unseal
+from .checksums import as_numpy, column_crc32, in_one_piece, verified, with_checksum
+from .outline import Outline
 
 __all__ = [
     "UNREADABLE",
@@ -30,6 +40,7 @@ __all__ = [
     "identity",
     "missing_ranges",
     "part_name",
+    "stored_outline",
     "without_overlaps",
 ]
 
@@ -38,6 +49,8 @@ UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # wh
 _KEYS = {"replication", "t", "step", "metric", "name"}
 _FACTS_KEY = b"bandits"
 _FINITE = frozenset({"regret", "reward"})  # columns that the loop checks before it logs them
+_OUTLINE_MARK = b"OUTL"
+_OUTLINED_FROM = 2**16  # rows: fewer are decoded in a millisecond
 _NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
 
 
@@ -45,7 +58,7 @@ _NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
 class Part:
     """Finished replications ``first .. last`` of a cell, and the log file that holds them.
 
-    The file may hold replications before ``first`` that another part has, too: see `apart`.
+    The file may hold replications before ``first`` that another part has, too: see `without_overlaps`.
     """
 
     first: int
@@ -55,8 +68,8 @@ class Part:
     @classmethod
     def named(cls, folder: str, name: str) -> Part | None:
         """The part that a file in the folder of a cell's log is; None if it is none."""
-        found = _NAME.fullmatch(name)
-        return cls(int(found[1]), int(found[2]), f"{folder}/{name}") if found else None
+        match = _NAME.fullmatch(name)
+        return cls(int(match[1]), int(match[2]), f"{folder}/{name}") if match else None
 
     @property
     def count(self) -> int:
@@ -92,12 +105,12 @@ def without_overlaps(parts: Iterable[Part]) -> list[Part]:
     They only overlap where two processes wrote to one run and no lock kept them from it. A replication is a function
     of the seed and its number, so both wrote the same rows.
     """
-    found: list[Part] = []
+    disjoint: list[Part] = []
     for part in sorted(parts):
-        following = found[-1].last + 1 if found else 0
+        following = disjoint[-1].last + 1 if disjoint else 0
         if part.last >= following:
-            found.append(part if part.first >= following else replace(part, first=following))
-    return found
+            disjoint.append(part if part.first >= following else replace(part, first=following))
+    return disjoint
 
 
 def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> list[tuple[int, int]]:
@@ -125,7 +138,7 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
         facts: What is kept beside them, for `facts_of`; of a part its `identity`, too.
     """
     sums = {name: column_crc32(table[name]) for name in table.column_names}
-    table = table.replace_schema_metadata({_FACTS_KEY: json.dumps(seal({**(facts or {}), "columns": sums}))})
+    table = table.replace_schema_metadata({_FACTS_KEY: json.dumps(with_checksum({**(facts or {}), "columns": sums}))})
     floats = [f.name for f in table.schema if pa.types.is_floating(f.type)]
     sink = io.BytesIO()
     pq.write_table(
@@ -136,11 +149,67 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
         column_encoding=dict.fromkeys(floats, "BYTE_STREAM_SPLIT"),
         write_page_checksum=True,
     )
-    return sink.getvalue()
+    return _with_outline(sink.getvalue(), table, facts or {})
+
+
+def _with_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> bytes:
+    """The file of a part with the outline of its regret, or else its reward, where that saves time."""
+    names = table.column_names
+    name = "regret" if "regret" in names else "reward"
+    if table.num_rows < _OUTLINED_FROM or "cell" not in facts or "learner" in names or not {name, "t"} <= set(names):
+        return data
+    t = flat(table["t"])
+    t = t[: t.argmax() + 1]
+    replications, rest = divmod(table.num_rows, t.size)
+    if rest or 8 * (replications + 2 * t.size) > table.num_rows:  # it would hardly be smaller than the column
+        return data
+    outline = Outline.of(t, flat(table[name]).reshape(-1, t.size))
+    source = pa.BufferReader(data)
+    metadata, footer = pq.read_metadata(source), _footer_start(source)
+    chunks = [metadata.row_group(k).column(names.index(name)) for k in range(metadata.num_row_groups)]
+    spans = [(chunk.total_compressed_size, chunk.data_page_offset) for chunk in chunks]
+    small = encode(
+        pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}),
+        {"checkpoints": t.size, "spans": spans, "stands_for": _bytes_crc32(source, spans, footer)},
+    )
+    return b"".join([data[:footer], small, len(small).to_bytes(4, "little"), _OUTLINE_MARK, data[footer:]])
+
+
+def stored_outline(source: pa.NativeFile, name: str) -> Outline | None:
+    """The outline of a column, if the file of a part has one, and has not changed."""
+    try:
+        footer = _footer_start(source)
+        end = source.read_at(8, footer - 8)
+        size = int.from_bytes(end[:4], "little")
+        if end[4:] != _OUTLINE_MARK or size > footer - 8:
+            return None
+        table = Rows(pa.BufferReader(source.read_at(size, footer - 8 - size)), None, checksummed=True).read()
+        facts = facts_of(table)
+        if table.column_names != [name] or _bytes_crc32(source, facts["spans"], footer) != facts["stands_for"]:
+            return None
+    except UNREADABLE:
+        return None
+    mean, squares, last = np.split(flat(table[name]), [facts["checkpoints"] + 1, 2 * facts["checkpoints"] + 2])
+    return Outline(last, mean, squares)
+
+
+def _footer_start(source: pa.NativeFile) -> int:
+    """A Parquet file ends with its footer, the length of that in 4 bytes, and b"PAR1"."""
+    end: int = source.size() - 8
+    return end - int.from_bytes(source.read_at(4, end), "little")
+
+
+def _bytes_crc32(source: pa.NativeFile, spans: Sequence[Sequence[int]], footer: int) -> int:
+    """Checksum of some spans of a file, each a length and an offset, and of its footer."""
+    checksum = 0
+    for length, offset in (*spans, (source.size() - footer, footer)):
+        source.seek(offset)
+        checksum = crc32(source.read_buffer(length), checksum)  # Arrow's buffers reuse memory, bytes do not
+    return checksum
 
 
 def facts_of(table: pa.Table) -> dict[str, Any]:
-    """What `encode` was told beside the rows; nothing if it was told nothing."""
+    """The facts that `encode` kept beside the rows; empty if there are none."""
     return _facts(table.schema.metadata)
 
 
@@ -152,24 +221,24 @@ class Rows:
     Args:
         source: The file.
         part: The part that it should be, or belong to; None for files that are of no cell.
-        sealed: Whether it must have checksums: all files of its run have them.
+        checksummed: Whether it must have checksums: all files of its run have them.
 
     Attributes:
         names: Its columns.
-        sealed: Whether it has checksums.
+        checksummed: Whether it has checksums.
 
     Raises:
         ValueError: It is another part, or was changed. Arrow has other errors: see `UNREADABLE`.
     """
 
-    def __init__(self, source: pa.NativeFile, part: Part | None, sealed: bool) -> None:
+    def __init__(self, source: pa.NativeFile, part: Part | None, checksummed: bool) -> None:
         self._file = pq.ParquetFile(source, page_checksum_verification=True)
         self.names: list[str] = self._file.schema_arrow.names
         facts = _facts(self._file.metadata.metadata)
         self._sums: dict[str, int] | None = facts.get("columns")
-        self.sealed = self._sums is not None
+        self.checksummed = self._sums is not None
         if self._sums is None:
-            if sealed:
+            if checksummed:
                 raise ValueError("it has no checksums, and the other files of the run have")
             there = part is None or self._span() <= set(range(part.file_first, part.last + 1))
         else:
@@ -199,16 +268,16 @@ class Rows:
 
     def _span(self) -> set[int]:
         """First and last replication."""
-        found = self._file.read(columns=["replication"], use_threads=False)["replication"].to_numpy()
-        return {int(found.min()), int(found.max())}
+        replications = self._file.read(columns=["replication"], use_threads=False)["replication"].to_numpy()
+        return {int(replications.min()), int(replications.max())}
 
 
 def _facts(metadata: Mapping[bytes, bytes] | None) -> dict[str, Any]:
-    found = (metadata or {}).get(_FACTS_KEY)
-    return {} if found is None else unseal(dict(json.loads(found)))
+    text = (metadata or {}).get(_FACTS_KEY)
+    return {} if text is None else verified(dict(json.loads(text)))
 
 
 def flat(column: pa.ChunkedArray) -> Any:
     """The numbers of a column: those of its lists, too, which were of fixed size in the logs of version 0.1.0."""
     values = in_one_piece(column)
-    return (values.flatten() if pa.types.is_nested(values.type) else values).to_numpy(zero_copy_only=False)
+    return as_numpy(values.flatten() if pa.types.is_nested(values.type) else values)

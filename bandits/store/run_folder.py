@@ -23,7 +23,6 @@ What is written can be relied on:
 
 from __future__ import annotations
 
-import json
 import warnings
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -37,9 +36,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError
-from .checksums import seal, unseal
 from .folders import Folder, FolderInUse, reason
-from .parts import UNREADABLE, Part, Rows, encode, facts_of, missing_ranges, part_name, without_overlaps
+from .outline import Outline
+from .parts import UNREADABLE, Part, Rows, encode, facts_of, missing_ranges, part_name, stored_outline, without_overlaps
+from .run_json import SCHEMA_VERSION, as_run_json, read_run_json
 
 __all__ = [
     "SCHEMA",
@@ -53,14 +53,9 @@ __all__ = [
     "why_empty",
 ]
 
-SCHEMA_VERSION = 1
-
-_FACTS = {
-    "experiment": dict, "schema": int, "streams": int, "status": str, "left_out": list, "failures": list,
-    "timing": dict, "plugins": list, "versions": dict,
-}  # fmt: skip  # a table of columns
-
-_ENTRIES = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}  # all texts
+SCHEMA = pa.schema(  # of the log of a neural run
+    [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
+)
 
 _CELL_COLUMNS = (  # of a run of agents on environments, or of trials
     {"cell", "environment", "agent", "horizon", "bound_constants"},
@@ -77,7 +72,7 @@ class RunFolder(Folder):
 
     def __init__(self, place: str | Path) -> None:
         super().__init__(place)
-        self._sealed = False
+        self._checksummed = False
         self._run_json: set[bytes | None] = {None}  # as this object last read it, or has written it since
 
     @classmethod
@@ -89,8 +84,8 @@ class RunFolder(Folder):
         """
         if place is not None and not str(place):
             raise RunFolderError("the name of the run folder is empty: name one, or leave out --out")
-        for one in _fresh_places(name) if place is None else [place]:
-            folder = cls(one)
+        for path in _fresh_places(name) if place is None else [place]:
+            folder = cls(path)
             if folder._begin(facts, cells):
                 return folder
         remedy = "choose another --out"
@@ -143,28 +138,8 @@ class RunFolder(Folder):
         Raises:
             RunFolderError: It is missing, of another version, or not what we wrote.
         """
-        try:
-            data = self.read("run.json")
-            sealed = json.loads(data)
-        except (FileNotFoundError, NotADirectoryError) as error:
-            raise RunFolderError(f"{self.place} is not a run folder: {_why_no_run(str(self.place))}") from error
-        except (OSError, ValueError, RecursionError) as error:
-            raise RunFolderError(f"cannot read {self.place}/run.json: {reason(error)}") from error
-        if not _has_facts(sealed):
-            raise RunFolderError(f"{self.place}/run.json was not written by bandits, or was edited: it lacks facts")
-        if sealed["schema"] != SCHEMA_VERSION:
-            raise RunFolderError(
-                f"{self.place} has log schema {sealed['schema']}, and this version reads {SCHEMA_VERSION}: "
-                f"use bandits {sealed['versions'].get('bandits', 'of the time')}"
-            )
-        try:
-            facts = unseal(sealed)
-        except ValueError as error:
-            raise RunFolderError(
-                f"{self.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "
-                "read as it is"
-            ) from error
-        self._run_json, self._sealed = {data}, facts.get("sealed") is True
+        data, facts = read_run_json(self)
+        self._run_json, self._checksummed = {data}, facts.get("sealed") is True
         return facts
 
     def write_facts(self, facts: Mapping[str, Any]) -> None:
@@ -187,7 +162,7 @@ class RunFolder(Folder):
                 f"is kept, and 'bandits resume {self.place}' plays what is missing"
             )
         self.settle()
-        data = (json.dumps(seal(facts), indent=2) + "\n").encode()
+        data = as_run_json(facts)
         self._run_json = {now, data}  # Ctrl-C may come before or after it is there
         self.write("run.json", data)
         self.settle()
@@ -248,7 +223,7 @@ class RunFolder(Folder):
 
     def unfit(self, cell: str) -> list[tuple[Part, str]]:
         """Parts of a cell that should be set aside, and why; each is read whole, with the tensors that belong to it."""
-        whole, found = [], []
+        whole, damaged = [], []
         kept_tensors = set(self._names(f"tensors/cell={cell}"))
         for part in self.listed(cell):
             try:
@@ -257,9 +232,9 @@ class RunFolder(Folder):
                     self._tensors_of(part)
                 whole.append(part)
             except DamagedPart as error:
-                found.append((part, f"is damaged ({error.reason})"))
-        kept = without_overlaps(whole)
-        return found + [(part, "overlaps another") for part in whole if part not in kept]
+                damaged.append((part, f"is damaged ({error.reason})"))
+        needed = without_overlaps(whole)
+        return damaged + [(part, "overlaps another") for part in whole if part not in needed]
 
     def set_aside(self, part: Part) -> str:
         """Rename a part, so that nobody takes it for a log, pandas included, and return its new name."""
@@ -306,13 +281,13 @@ class RunFolder(Folder):
         """
         try:
             with self._fs.open_input_file(self._path(part.path)) as source:
-                rows = Rows(source, part, self._sealed)
+                rows = Rows(source, part, self._checksummed)
                 if lacking := [name for name in columns or () if name not in rows.names]:
                     raise NotLogged(
                         f"{self.place}/{part.path} has no column '{lacking[0]}', only {', '.join(rows.names)}"
                     )
                 table = rows.read(columns)
-                each = None if rows.sealed else self._rows_each.get(part.cell)
+                each = None if rows.checksummed else self._rows_each.get(part.cell)
                 if each is not None and table.num_rows != each * (part.last - part.file_first + 1):
                     raise ValueError("it has not one row for each replication and checkpoint")
                 if part.first == part.file_first:
@@ -321,13 +296,23 @@ class RunFolder(Folder):
         except UNREADABLE as error:
             raise DamagedPart(self.place, part.path, reason(error)) from error
 
+    def outline(self, part: Part, column: str) -> Outline | None:
+        """The outline that a part holds of a column; None if `read_part` must be asked, which also names damage."""
+        if part.first > part.file_first:
+            return None
+        with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
+            if (outline := stored_outline(source, column)) is not None:
+                Rows(source, part, self._checksummed)  # it may be whole, and yet another part
+                return outline
+        return None
+
     def _rows(self, name: str, part: Part | None = None) -> pa.Table:
         """Rows of a file other than a log's.
 
         The bytes go to Arrow as a file of its own: it may read on threads, and one that lets go of a Python file while
         the interpreter shuts down, after an error that ends the command at once, aborts the process.
         """
-        return Rows(pa.BufferReader(self.read(name)), part, self._sealed).read()
+        return Rows(pa.BufferReader(self.read(name)), part, self._checksummed).read()
 
     @cached_property
     def _rows_each(self) -> dict[str, int]:
@@ -342,32 +327,10 @@ class RunFolder(Folder):
     def _opens(self, part: Part) -> bool:
         try:
             with self._fs.open_input_file(self._path(part.path)) as file:
-                Rows(file, part, self._sealed)
+                Rows(file, part, self._checksummed)
         except UNREADABLE:
             return False
         return True
-
-
-def _why_no_run(place: str) -> str:
-    """What a place is that has no run.json."""
-    here = Path(place)
-    if "://" in place or (here.is_dir() and not any(here.glob("*/run.json"))):
-        return "it has no run.json"
-    if here.is_dir():
-        latest = max(here.glob("*/run.json"), key=lambda one: one.stat().st_mtime)
-        return f"it holds run folders; the latest is {latest.parent}"
-    return "it is a file" if here.exists() else "there is no such folder"
-
-
-def _has_facts(sealed: Any) -> bool:
-    """Whether all is there that run.json says of every run."""
-    if not isinstance(sealed, dict) or not all(isinstance(sealed.get(name), kind) for name, kind in _FACTS.items()):
-        return False
-    return all(
-        isinstance(one, dict) and all(isinstance(one.get(name), str) for name in names)
-        for entry, names in _ENTRIES.items()
-        for one in sealed[entry]
-    )
 
 
 def _fresh_places(name: str) -> Iterator[Path]:
@@ -376,7 +339,7 @@ def _fresh_places(name: str) -> Iterator[Path]:
     yield from (stem.with_name(f"{stem.name}-{n}") for n in count(2))
 
 
-_said: set[str] = set()  # warnings that were given
+_warned: set[str] = set()  # warnings that were given
 
 
 def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
@@ -386,13 +349,13 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
         return
     first, folder = next(iter(failures.values()))
     more = f", and {len(failures) - 1} more" if len(failures) > 1 else ""
-    said = (
+    message = (
         f"{first['label']} failed{more}: {first['cause']}. Tables hold only what was finished before, or nothing "
         f"(NaN). Mend the cause, then 'bandits resume {folder.place}'"
     )
-    if said not in _said:
-        _said.add(said)
-        warnings.warn(said, FailureWarning, stacklevel + 1)
+    if message not in _warned:
+        _warned.add(message)
+        warnings.warn(message, FailureWarning, stacklevel + 1)
 
 
 def why_empty(folders: Sequence[RunFolder]) -> str:
@@ -406,8 +369,3 @@ def why_empty(folders: Sequence[RunFolder]) -> str:
         f"{places}: no replication is finished, {len(failures)} task(s) failed, first {first['label']} in "
         f"{first['cause']}; mend the cause, then 'bandits resume'"
     )
-
-
-SCHEMA = pa.schema(
-    [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
-)

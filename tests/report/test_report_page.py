@@ -17,7 +17,7 @@ from bandits.plots.heights import height_of
 from bandits.plots.theory import bound_name
 from bandits.report import write_report
 from bandits.report.charts import MOST_AGENTS, MOST_POINTS
-from bandits.report.page import json_for_html
+from bandits.report.document import json_for_html
 from bandits.results.cells import by_environment
 from bandits.results.log import load
 from bandits.runs import start
@@ -261,7 +261,7 @@ def test_names_of_users_stay_text(page):
     assert HOSTILE in page.hover(0, 0.9)
     assert HOSTILE in page.driver.find_element("css selector", ".results").text
     page.driver.find_element("css selector", ".matrix td[data-pair]").click()
-    assert "is better than" in page.driver.find_element("css selector", ".said").text
+    assert "is better than" in page.driver.find_element("css selector", ".sentence").text
 
 
 def test_light_and_dark_follow_the_system_and_a_switch(page):
@@ -316,14 +316,6 @@ def test_a_run_without_a_replication_has_a_page(bandits, plugin, tmp_path):
     bandits("run", plugin(FAILING), "--only", "broken", "--out", "r", "--quiet", "--backend", "serial", "--pulls")
     assert bandits("report", "r").code == 0
     assert "<h2>Failures</h2>" in (tmp_path / "r/report.html").read_text()
-
-
-def test_a_report_is_of_one_run(bandits, place):
-    shutil.copytree(place, "runs/a")
-    shutil.copytree(place, "runs/b")
-    answer = bandits("report", "runs/*")
-    assert answer.code == 2
-    assert "runs/* stands for 2 runs; a report is of one run" in answer.err
 
 
 def test_the_page_says_how_to_run_it_again_and_it_does(bandits, tmp_path, monkeypatch):

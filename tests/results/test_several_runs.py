@@ -149,18 +149,6 @@ def test_a_run_that_holds_the_same_cells_adds_its_replications_once(study, tmp_p
     assert len(both.to_pandas()) == len(longer.to_pandas())
 
 
-def test_runs_of_different_seeds_are_told_apart_and_compared_without_pairs(study, tmp_path):
-    start(STUDY.replace(seed=5, agents=[agent("ucb1")]), tmp_path / "other", SERIAL)
-    both = load([study, tmp_path / "other"])
-    assert {"ucb1 (seed 4)", "ucb1 (seed 5)", "uniform"} <= set(both.summary()["agent"])
-    table = both.compare().set_index(["environment", "agent", "other"])
-    pair = table[(table.index.get_level_values("agent") == "ucb1 (seed 5)") & table.index.isin(["uniform"], level=2)]
-    assert not pair["paired"].any()
-    assert pair["line"].str.contains("60 unpaired replications").all()
-    with pytest.raises(BadParameter, match="different seeds: they share nothing"):
-        both.best()
-
-
 def test_runs_of_different_horizons_ask_for_a_round_that_they_share(study, tmp_path):
     start(STUDY.replace(horizon=100, agents=[agent("moss")], every=50), tmp_path / "short", SERIAL)
     both = load([study, tmp_path / "short"])

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -176,7 +175,7 @@ def test_a_log_shows_its_table_and_in_a_notebook_its_curves(log):
     page = log._repr_html_()
     assert page.count("<table>") == 2
     assert 'src="data:image/png;base64,' in page
-    hostile = Log([replace(log.cells[0], agent="<script>")], log._reader)
+    hostile = simulate(STUDY.environments[0], agent("ucb1").named("<script>"), horizon=5, replications=2)
     assert "<script>" not in hostile._repr_html_()
 
 

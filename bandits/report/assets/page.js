@@ -264,13 +264,13 @@
   // The sentence of a pair of agents
 
   for (const comparison of document.querySelectorAll(".comparison")) {
-    const said = comparison.querySelector(".said"), lines = comparison.querySelectorAll(".lines li");
+    const sentence = comparison.querySelector(".sentence"), lines = comparison.querySelectorAll(".lines li");
     const say = (event) => {
       const cell = event.target.closest("td[data-pair]");
       if (!cell) return;
       comparison.querySelector(".chosen")?.classList.remove("chosen");
       cell.classList.add("chosen");
-      said.textContent = lines[cell.dataset.pair].textContent;
+      sentence.textContent = lines[cell.dataset.pair].textContent;
     };
     comparison.querySelector(".matrix").addEventListener("mouseover", say);
     comparison.querySelector(".matrix").addEventListener("click", say);

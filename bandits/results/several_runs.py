@@ -1,0 +1,135 @@
+"""Runs that were played apart, read as one: they may differ in agents, environments, replications and seed.
+
+Cells with the same key are one cell, and so are cells that differ in nothing but the seed: their replications are
+independent draws of the same thing. Whatever else would have the same label gets one that tells it apart.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from itertools import accumulate
+from typing import Any
+
+import numpy as np
+
+from .cells import CellFacts, Source, by_environment
+from .grouping import grouped
+
+__all__ = ["as_one_run", "facts_together"]
+
+
+def as_one_run(cells: Sequence[CellFacts], runs: Mapping[str, Mapping[str, Any]]) -> list[CellFacts]:
+    """Cells of several runs, each once, with labels that tell them apart.
+
+    Args:
+        cells: Cells of all runs.
+        runs: What run.json holds, by run folder.
+    """
+    once: dict[str, CellFacts] = {}
+    for facts in cells:
+        first = once.setdefault(facts.cell, facts)
+        once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
+    setups = {run: _setup(facts) for run, facts in runs.items()}
+    labelled: dict[str, CellFacts] = {}
+    for group in by_environment(_with_environment_labels(list(once.values()))).values():
+        pooled = _over_seeds(group, setups)
+        alike = grouped(pooled, lambda facts: facts.agent)
+        labelled |= {facts.cell: _with_agent_label(facts, alike[facts.agent]) for facts in pooled}
+    return [labelled[key] for key in once if key in labelled]
+
+
+def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
+    """What run.json would say of runs that are read as one: that of the first, with what went wrong in any.
+
+    Args:
+        runs: What each run.json holds.
+        finished: Whether they have all replications between them.
+    """
+    seeds = sorted({facts["experiment"]["seed"] for facts in runs})
+    left_out = {json.dumps(pair): pair for facts in runs for pair in facts["left_out"]}
+    return dict(runs[0]) | {
+        "experiment": runs[0]["experiment"] | {"seed": ", ".join(map(str, seeds))},
+        "status": "complete" if finished else "incomplete",
+        "wall_s": sum(facts.get("wall_s") or 0.0 for facts in runs),
+        "failures": [failure for facts in runs for failure in facts["failures"]],
+        "left_out": list(left_out.values()),
+    }
+
+
+def _setup(run: Mapping[str, Any]) -> str:
+    """What else than cells.parquet decides what a cell is: options of the run, and the code that played."""
+    experiment = run["experiment"]
+    files = [file.get("sha256") for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))]
+    options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
+    return json.dumps([options, run["versions"].get("bandits"), files])
+
+
+def _over_seeds(cells: Sequence[CellFacts], setups: Mapping[str, str]) -> list[CellFacts]:
+    """Cells of one environment, those that differ only in their seed as one.
+
+    Replications are numbered on from seed to seed, in all cells alike, so equal numbers still mean equal noise.
+    Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data.
+    """
+
+    def identity(facts: CellFacts) -> Any:
+        agent = facts.agent_name, json.dumps(facts.agent_parameters, sort_keys=True)
+        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setups[facts.run]
+
+    groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]
+    if cells[0].regret_unknown or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
+        return list(cells)
+    by_seed = grouped(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
+    sizes = [max(facts.replications for facts in group) for group in by_seed.values()]
+    offsets = dict(zip(by_seed, accumulate(sizes, initial=0), strict=False))
+    shared = next((seed for seed in by_seed if all(seed in group for group in groups)), "")
+    return [_pooled(group, offsets, shared) for group in groups]
+
+
+def _pooled(by_seed: Mapping[str, CellFacts], offsets: Mapping[str, int], shared_seed: str) -> CellFacts:
+    """One cell of several that differ in their seed. It has a bound if all seeds have the same."""
+    first, *others = cells = list(by_seed.values())
+    sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
+    bounds = {None if facts.bound is None else facts.bound.constants.tobytes() for facts in cells}
+    if len(bounds) > 1 or any(facts.fewest_samples != first.fewest_samples for facts in others):
+        first = replace(first, bound=None, more_bounds=(), fewest_samples=None)
+    return replace(
+        first,
+        seed="+".join(source.seed for source in sources),
+        shared_seed=shared_seed,
+        pooled=sources,
+        replications=sum(facts.replications for facts in cells),
+        seconds=float(np.mean([facts.seconds for facts in cells])),
+    )
+
+
+def _with_environment_labels(cells: Sequence[CellFacts]) -> list[CellFacts]:
+    """The same environment gets one label, the first run's; what only looks alike gets its run's name added."""
+    firsts = {key: group[0] for key, group in grouped(cells, lambda facts: facts.environment_identity).items()}
+    uses = Counter(facts.environment for facts in firsts.values())
+    labels = {
+        key: facts.environment if uses[facts.environment] == 1 else f"{facts.environment} ({_run_name(facts)})"
+        for key, facts in firsts.items()
+    }
+    return [replace(facts, environment=labels[facts.environment_identity]) for facts in cells]
+
+
+def _with_agent_label(facts: CellFacts, alike: Sequence[CellFacts]) -> CellFacts:
+    """Cells with one label on one environment say how they differ: in horizon, seed or run."""
+    if len(alike) == 1:
+        return facts
+    tags: list[Callable[[CellFacts], str]] = [
+        lambda f: f"T = {f.horizon:,}",
+        lambda f: f"seed {f.seed}",
+        _run_name,
+        lambda f: f.run,
+        lambda f: f.cell,
+    ]
+    tag = next(tag for tag in tags if len(set(map(tag, alike))) == len(alike))
+    return replace(facts, agent=f"{facts.agent} ({tag(facts)})")
+
+
+def _run_name(facts: CellFacts) -> str:
+    return facts.run.rstrip("/").rpartition("/")[2]
