@@ -19,6 +19,7 @@ sys.path.insert(0, str(ROOT))
 from hatch_build import repository  # noqa: E402 - it lies beside pyproject.toml
 
 DIST = ROOT / "dist"
+PLACEHOLDER = "git+ADDRESS"
 PLUGIN = """
 from bandits import register_agent
 from bandits.agents import UCB1
@@ -30,20 +31,32 @@ class Mine(UCB1):
 TRIALS = [
     ["list"],
     ["run", "quickstart"],
-    ["run", "quickstart", "--smoke", "--plugin", "mine.py", "--agent", "try_plugin", "--only", "try_plugin"],
+    ["run", "quickstart", "--smoke", "--plugin", "mine.py", "--agents", "try_plugin"],
 ]
 
 
 def main() -> None:
     """Stop at the first step that fails."""
-    if found := list(problems(ROOT)):
-        sys.exit("\n".join(["not ready for a release:", *(f"- {line}" for line in found)]))
+    for page in fill_address(ROOT):
+        print(f"{page.relative_to(ROOT)} has the address of the repository now")
+    if missing := list(problems(ROOT)):
+        sys.exit("\n".join(["not ready for a release:", *(f"- {line}" for line in missing)]))
     built = build()
     try_out(next(path for path in built if path.suffix == ".whl"))
     tag, files = f"v{version(ROOT)}", " ".join(str(path.relative_to(ROOT)) for path in built)
     print("\nReady. To publish it:")
     print(f"  git tag {tag} && git push origin {tag}")
     print(f"  pip install twine && twine upload {files}")
+
+
+def fill_address(root: Path) -> list[Path]:
+    """Write the address of the repository where pages say ``git+ADDRESS``, if git knows it; return these pages."""
+    if (address := repository(root)) is None:
+        return []
+    pages = [page for page in (root / "README.md", *root.glob("docs/*.md")) if PLACEHOLDER in page.read_text()]
+    for page in pages:
+        page.write_text(page.read_text().replace(PLACEHOLDER, f"git+{address}"))
+    return pages
 
 
 def problems(root: Path) -> Iterator[str]:
@@ -53,10 +66,9 @@ def problems(root: Path) -> Iterator[str]:
         yield f"commit or remove what git does not know: {', '.join(line[3:] for line in changed.splitlines())}"
     if output("git", "tag", "--list", f"v{number}", cwd=root):
         yield f"v{number} is released: raise the version in bandits/version.py"
-    if not re.search(rf"^## {re.escape(number)}\b", (root / "CHANGELOG.md").read_text(), flags=re.M):
-        yield f"CHANGELOG.md has no heading '## {number}': rename '## Unreleased'"
-    elif re.search(r"^## Unreleased", (root / "CHANGELOG.md").read_text(), flags=re.M):
-        yield f"CHANGELOG.md still has '## Unreleased': move its lines to '## {number}'"
+    dated = rf"^## {re.escape(number)} \(\d{{4}}-\d\d-\d\d\)"
+    if not re.search(dated, (root / "CHANGELOG.md").read_text(), flags=re.M):
+        yield f"CHANGELOG.md has no heading '## {number} (YYYY-MM-DD)': give the version its date"
     if f"\nversion: {number}\n" not in (root / "CITATION.cff").read_text():
         yield f"CITATION.cff has another version than {number}"
     if repository(root) is None:

@@ -31,6 +31,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._index import IndexPolicy, Tie, add_reward
 from ._leader import (
     MARGIN,
@@ -196,8 +197,6 @@ class BayesUCB(IndexPolicy):
     """Optimism from posterior quantiles.
 
     Args:
-        problem: What the agent may know: the number of arms, the family of the rewards, and the horizon.
-        streams: Random streams of the batch.
         c: Power of log(T) in the order of the quantile.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
@@ -205,8 +204,7 @@ class BayesUCB(IndexPolicy):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        if not 0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0, got {c}: 0 is the usual choice, 5 the proved one")
+        check_at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
         if c > 0 and problem.horizon is None:
             raise UnsupportedProblem(f"needs the horizon for c={c}, got none: play it with c=0")
         super().__init__(problem, streams, tie)

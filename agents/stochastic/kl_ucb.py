@@ -33,6 +33,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
+from .._checks import check_at_least
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
 from ._leader import (
@@ -255,15 +256,12 @@ class KLUCB(IndexPolicy):
     """Optimism from the Kullback-Leibler divergence.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch.
         c: Weight of log(log(t)). [1] recommends 0, and proves its bound for 3.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        if not 0 <= c < np.inf:
-            raise ValueError(f"c must be at least 0, got {c}: 0 is the usual choice")
+        check_at_least("c", c, 0, "0 is the usual choice")
         super().__init__(problem, streams, tie)
         self.c = c
         self.sd = noise_or_unit_interval(problem)
@@ -325,8 +323,6 @@ class KLUCBPlus(KLUCB):
     """KL-UCB with the smaller budget ``log(t / pulls)``.
 
     Args:
-        problem: What the agent may know: the number of arms, and the family of the rewards.
-        streams: Random streams of the batch.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
@@ -363,8 +359,6 @@ class KLUCBPlusPlus(KLUCB):
     """KL-UCB with a budget that vanishes after T / K plays of an arm.
 
     Args:
-        problem: What the agent may know: the number of arms, the family of the rewards, and the horizon.
-        streams: Random streams of the batch.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 

@@ -26,6 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import twice_sub_gaussian
 
@@ -86,8 +87,6 @@ class MOSS(IndexPolicy):
     """Optimism that stops exploring an arm after T / K plays.
 
     Args:
-        problem: What the agent may know: the number of arms, the scale of the rewards, and the horizon.
-        streams: Random streams of the batch.
         anytime: Use the current round in place of the horizon, as [2] does.
         alpha: Constant of the anytime version; [2] uses 1.35 in its experiments.
         scale: Twice the sub-Gaussian constant of the rewards. Default: given by the environment.
@@ -106,8 +105,7 @@ class MOSS(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < alpha < np.inf:
-            raise ValueError(f"alpha must be positive, got {alpha}: the anytime version is usually played with 1.35")
+        check_positive("alpha", alpha, "the anytime version is usually played with 1.35")
         if not anytime and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none: play it with anytime=True")
         super().__init__(problem, streams, tie)

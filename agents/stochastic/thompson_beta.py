@@ -90,8 +90,6 @@ class ThompsonBeta:
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
 
     Args:
-        problem: What the agent may know: the number of arms, and that rewards lie in [0, 1].
-        streams: Random streams of the batch.
         a: First parameter of the Beta prior of every arm, positive; a = b = 1 is uniform.
         b: Second parameter of the prior, positive.
         sampler: "thinned" draws the arm of the largest sample by exact thinning, "plain" draws every sample.

@@ -83,8 +83,6 @@ class ThompsonGaussian:
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         scale: Standard deviation of one reward. Default: the known noise level of each arm, or else half
             the width of the interval that holds the rewards (0.5 for rewards in [0, 1]).
 

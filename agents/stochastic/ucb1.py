@@ -26,6 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._index import IndexPolicy, Tie
 from ._rewards import reward_scale
 
@@ -116,8 +117,6 @@ class UCB1(IndexPolicy):
     """UCB1: optimism from Hoeffding's inequality.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         c: Exploration constant; 2 is the value of [1], Theorem 1.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
         tie: Among equal indices play the "first" arm, or a "random" one.
@@ -132,8 +131,7 @@ class UCB1(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < c < math.inf:
-            raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 UCB1 never explores")
+        check_positive("c", c, "with c <= 0 UCB1 never explores")
         super().__init__(problem, streams, tie)
         self.c, self.scale = c, reward_scale(problem, scale)
         self.width = zeros(self.mean.shape)  # 1 / sqrt(pulls), renewed only where an arm was played

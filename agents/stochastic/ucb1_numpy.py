@@ -29,8 +29,6 @@ class UCB1NumPy:
     """UCB1 on NumPy arrays.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         c: Exploration constant.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
     """

@@ -17,12 +17,11 @@ References:
 
 from __future__ import annotations
 
-import math
-
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._index import Tie
 from .ucb1 import UCB1
 
@@ -34,8 +33,6 @@ class UCBAlpha(UCB1):
     """UCB with a free exploration constant.
 
     Args:
-        problem: What the agent may know: the number of arms, and the scale of the rewards.
-        streams: Random streams of the batch.
         alpha: Exploration constant.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
         tie: Among equal indices play the "first" arm, or a "random" one.
@@ -50,6 +47,5 @@ class UCBAlpha(UCB1):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        if not 0 < alpha < math.inf:
-            raise ValueError(f"alpha must be positive, got {alpha}: for rewards in [0, 1] take more than 1/2")
+        check_positive("alpha", alpha, "for rewards in [0, 1] take more than 1/2")
         super().__init__(problem, streams, c=alpha, scale=scale, tie=tie)

@@ -34,8 +34,6 @@ class UCBTuned(FormulaPolicy):
     """UCB1 with the empirical variance in place of Hoeffding's worst case.
 
     Args:
-        problem: What the agent may know: the number of arms, and the interval that holds the rewards.
-        streams: Random streams of the batch.
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 

@@ -22,6 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._checks import check_positive
 from ._formula import FormulaPolicy
 from ._index import Tie
 from ._rewards import reward_interval
@@ -34,8 +35,6 @@ class UCBV(FormulaPolicy):
     """Optimism from the empirical Bernstein inequality.
 
     Args:
-        problem: What the agent may know: the number of arms, and the interval that holds the rewards.
-        streams: Random streams of the batch.
         zeta: Exploration constant; the bound above is for 1.2.
         c: Weight of the last term.
         tie: Among equal indices play the "first" arm, or a "random" one.
@@ -49,8 +48,7 @@ class UCBV(FormulaPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, zeta: float = 1.0, c: float = 1.0, tie: Tie = "first"
     ) -> None:
-        for name, value in (("zeta", zeta), ("c", c)):
-            if not 0 < value < math.inf:
-                raise ValueError(f"{name} must be positive, got {value}: 1 is the usual choice")
+        check_positive("zeta", zeta, "1 is the usual choice")
+        check_positive("c", c, "1 is the usual choice")
         low, high = reward_interval(problem)
         super().__init__(problem, streams, tie, {"zeta": zeta, "bias": 3.0 * c * (high - low) * zeta}, shift=low)

@@ -53,7 +53,6 @@ class Bernoulli(SteadyArms):
     """Bernoulli arms.
 
     Args:
-        streams: Random streams of the batch.
         means: Success probability of each arm; or use ``best``, ``gap`` and ``n_arms``, or ``prior`` and ``n_arms``.
         n_arms: Number of arms K.
         best: Mean of arm 0.

@@ -34,7 +34,6 @@ class Drifting(Arms):
     """Bernoulli arms whose means do random walks.
 
     Args:
-        streams: Random streams of the batch.
         n_arms: Number of arms K.
         volatility: Standard deviation of a mean's change from one round to the next, in [0, 0.5].
     """

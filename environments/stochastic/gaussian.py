@@ -27,7 +27,6 @@ class Gaussian(SteadyArms):
     """Gaussian arms; the noise level is known to the agents.
 
     Args:
-        streams: Random streams of the batch.
         means: Mean of each arm; or use ``best``, ``gap`` and ``n_arms``, or ``prior`` and ``n_arms``.
         sd: Standard deviation of the noise, one number or one per arm.
         n_arms: Number of arms K.

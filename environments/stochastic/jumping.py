@@ -23,7 +23,6 @@ class Jumping(Arms):
     """Bernoulli arms whose means jump at random times.
 
     Args:
-        streams: Random streams of the batch.
         n_arms: Number of arms K.
         every: Average rounds between two changes, at least 1.
         low: Smallest mean. Means are drawn uniformly.

@@ -27,7 +27,6 @@ class Piecewise(Arms):
     """Bernoulli or Gaussian arms whose means change at given rounds.
 
     Args:
-        streams: Random streams of the batch.
         means: Means of each segment, S lists of K numbers.
         starts: First round of each segment, increasing; the first one is 1.
         rewards: "bernoulli", or "gaussian" with standard deviation ``sd``.

@@ -26,7 +26,6 @@ class ReplacedArms(Arms):
     """Bernoulli arms, one of which is replaced now and then.
 
     Args:
-        streams: Random streams of the batch.
         n_arms: Number of arms K.
         replaced: Probability that one of the arms is replaced before a round.
         a: First parameter of the Beta distribution of the means.

@@ -317,18 +317,18 @@ def test_policies_for_two_families_decline_others(name):
 
 
 @pytest.mark.parametrize(
-    ("name", "parameters", "message"),
+    ("name", "parameter", "value"),
     [
-        ("ucb_alpha", {"alpha": 0.0}, "alpha must be positive, got 0.0"),
-        ("ucb_v", {"zeta": -1.0}, "zeta must be positive, got -1.0"),
-        ("moss", {"scale": 0.0}, "scale must be positive.*, got 0.0"),
-        ("kl_ucb", {"c": -1.0}, "c must be at least 0, got -1.0"),
-        ("bayes_ucb", {"c": -1.0}, "c must be at least 0, got -1.0"),
+        ("ucb_alpha", "alpha", 0.0),
+        ("ucb_v", "zeta", -1.0),
+        ("moss", "scale", 0.0),
+        ("kl_ucb", "c", -1.0),
+        ("bayes_ucb", "c", -1.0),
     ],
 )
-def test_parameters_out_of_range_are_refused(name, parameters, message):
-    with pytest.raises(ValueError, match=message):
-        build(name, parameters, Problem(n_arms=2, reward_range=(0.0, 1.0), horizon=10))
+def test_parameters_out_of_range_are_refused(name, parameter, value):
+    with pytest.raises(ValueError, match=f"{parameter} must be .*{value}"):
+        build(name, {parameter: value}, Problem(n_arms=2, reward_range=(0.0, 1.0), horizon=10))
 
 
 @pytest.mark.parametrize(("name", "parameters"), [("moss", {}), ("kl_ucb_plus_plus", {}), ("bayes_ucb", {"c": 5.0})])

@@ -78,7 +78,7 @@ def released(tmp_path):
     """A clean repository in which everything is ready for version 1.2.3."""
     for name, text in {
         "bandits/version.py": '__version__ = "1.2.3"\n',
-        "CHANGELOG.md": "# Changelog\n\n## 1.2.3\n",
+        "CHANGELOG.md": "# Changelog\n\n## 1.2.3 (2026-01-31)\n",
         "CITATION.cff": "title: x\nversion: 1.2.3\nlicense: MIT\n",
     }.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -119,3 +119,11 @@ def test_the_citation_has_the_version_of_the_package():
     version = module_of(".ci/release.py").version(ROOT)
     assert f"\nversion: {version}\n" in (ROOT / "CITATION.cff").read_text()
     assert "version" in tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dynamic"]
+
+
+def test_a_release_writes_the_address_of_the_repository_into_the_pages(released):
+    (released / "README.md").write_text("pip install git+ADDRESS\n")
+    fill_address = module_of(".ci/release.py").fill_address
+    assert fill_address(released) == [released / "README.md"]
+    assert (released / "README.md").read_text() == "pip install git+https://example.org/x/bandits\n"
+    assert fill_address(released) == []
