@@ -82,6 +82,11 @@ def _plan(experiment: Any, lenient: bool = False, unbuilt: Sequence[str] = ()) -
 
 def read_declaration(data: Mapping[str, Any]) -> Declaration:
     """Read back what `Declaration.as_json` wrote: an `Experiment` or a `NeuralExperiment`."""
+    if isinstance(data.get("seed"), str):
+        raise RunFolderError(
+            f"this run pools the seeds {data['seed']}, and no single seed plays it: resume, verify or repeat the runs "
+            "that it was merged from"
+        )
     if data.get("kind") == "neural":
         from ..neural.experiment import NeuralExperiment
 

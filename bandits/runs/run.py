@@ -25,7 +25,7 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.processes import held_back, stop_workers_here
 from ..scheduler.progress import Progress, bars_on_terminal
-from ..scheduler.run_jobs import Failure, WorkDone, run_jobs, terminate_as_interrupt
+from ..scheduler.run_jobs import Failure, WorkDone, run_jobs, terminate_as_interrupt, total_timing
 from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
@@ -100,6 +100,8 @@ def start(
         "commit": commit(),
         "machine": machine(),
     }
+    if settings.part is not None:
+        facts["part"] = list(settings.part)
     for line in left_out_lines(plan.left_out):
         progress.say(line)
     folder = RunFolder.create(out, experiment.name, facts, plan.table)
@@ -118,6 +120,8 @@ def resume(
     **moved: str,
 ) -> Run:
     """Continue a run: play the missing replications. Finished ones do not change.
+
+    One part of a run (see `Settings`) goes on with its own share of them.
 
     Args:
         place: Run folder.
@@ -144,6 +148,8 @@ def resume(
         experiment = experiment.replace(replications=replications)
         facts["experiment"] = experiment.as_json()
     settings = settings or Settings()
+    if "part" in facts:
+        settings = dataclasses.replace(settings, part=tuple(facts["part"]))
     with Apart(settings.task_timeout, progress) as apart:
         run = _resume(folder, facts, experiment, settings, progress, batch, apart)
     warn_of_failures([folder], stacklevel=2)
@@ -193,9 +199,11 @@ def _resume(
     unfit = [found for cell in cells for found in folder.unfit(cell.key)]
 
     def lacks(cell: AnyCell) -> bool:
-        return bool(missing_ranges(cell.replications, folder.unopened_parts(cell.key)))
+        first, end = settings.replications_of(cell.replications, getattr(cell, "block", 1))
+        return bool(missing_ranges(end, folder.unopened_parts(cell.key), first))
 
-    if described and facts["status"] == "complete" and not (stuck or unfit or any(map(lacks, cells))):  # all is there
+    finished = described and facts["status"] == ("complete" if settings.part is None else "part")
+    if finished and not (stuck or unfit or any(map(lacks, cells))):
         if not alike(facts, folder.facts()):  # but something new was said of the experiment
             with folder.locked():
                 folder.write_cells(table)
@@ -235,13 +243,13 @@ def _run(
 ) -> Run:
     begun = time.monotonic() - (earlier.wall_s if earlier else 0.0)
     facts.update(status="running", failures=[])
-    before = {key: dict(spent) for key, spent in facts["timing"].items()}
+    before = facts["timing"]
     last_written = [begun]
 
     def note(outcome: WorkDone, *, now: bool = False) -> None:
         """Keep the timing in run.json fresh, but not for every small part."""
         if now or time.monotonic() - last_written[0] > 5.0:
-            facts["timing"] = _merge_timing(before, outcome)
+            facts["timing"] = total_timing([*before.items(), *outcome.timing.items()])
             folder.write_facts(facts)
             last_written[0] = time.monotonic()
 
@@ -293,15 +301,6 @@ def _check_all_there(folder: RunFolder, jobs: Sequence[Job], settings: Settings,
                 f"finished replications of {job.label} were removed while the run went on: 'bandits resume "
                 f"{folder.place}' plays them again"
             )
-
-
-def _merge_timing(before: dict[str, dict[str, Any]], outcome: WorkDone) -> dict[str, dict[str, Any]]:
-    merged = {key: dict(spent) for key, spent in before.items()}
-    for key, seconds in outcome.seconds.items():
-        spent = merged.setdefault(key, {"seconds": 0.0, "replications": 0})
-        spent["seconds"] += seconds
-        spent["replications"] += outcome.done[key]
-    return merged
 
 
 def _utc() -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import signal
 import threading
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field, replace
 
@@ -26,7 +26,7 @@ from .progress import Progress
 from .ray_backend import NoRayHere
 from .settings import Settings
 
-__all__ = ["Failure", "WorkDone", "choose_backend", "run_jobs", "terminate_as_interrupt"]
+__all__ = ["Failure", "WorkDone", "choose_backend", "run_jobs", "terminate_as_interrupt", "total_timing"]
 
 
 POOL_SECONDS = 6.0  # predicted wall seconds from which starting a pool pays
@@ -53,8 +53,7 @@ class WorkDone:
 
     Attributes:
         failures: Tasks that failed.
-        seconds: Worker seconds spent on each job, by key.
-        done: Replications finished in this call, by key.
+        timing: Worker ``seconds`` and finished ``replications`` of each job, by key.
         notes: Lines that jobs wanted to be read.
         devices: Devices and versions of torch that were used, as words.
         waiting: Keys of jobs that did not run, because one that they need failed.
@@ -63,13 +62,20 @@ class WorkDone:
     """
 
     failures: list[Failure] = field(default_factory=list)
-    seconds: dict[str, float] = field(default_factory=dict)
-    done: dict[str, int] = field(default_factory=dict)
+    timing: dict[str, dict[str, float]] = field(default_factory=dict)
     notes: list[str] = field(default_factory=list)
     devices: list[str] = field(default_factory=list)
     waiting: list[str] = field(default_factory=list)
     interrupted: bool = False
     backend: str = "none"
+
+
+def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str, dict[str, float]]:
+    """Add up entries of `WorkDone.timing`, by key."""
+    total: dict[str, dict[str, float]] = {}
+    for key, spent in entries:
+        total[key] = {name: total.get(key, {}).get(name, 0) + value for name, value in spent.items()}
+    return total
 
 
 def run_jobs(
@@ -202,8 +208,9 @@ def _settle(result: Result, folder: RunFolder, outcome: WorkDone, progress: Prog
     if result.tensors is not None:
         folder.write_tensors(key, task.first, task.count, result.tensors)
     folder.write_part(key, task.first, task.count, result.data)
-    outcome.seconds[key] = outcome.seconds.get(key, 0.0) + result.seconds
-    outcome.done[key] = outcome.done.get(key, 0) + task.count
+    spent = outcome.timing.setdefault(key, {"seconds": 0.0, "replications": 0})
+    spent["seconds"] += result.seconds
+    spent["replications"] += task.count
     progress.advance(key, task.count, result.seconds)
 
 

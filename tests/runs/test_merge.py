@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import pandas as pd
 import pytest
+import snippets
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, UsageError
-from bandits.runs import resume, start
+from bandits.runs import reopen, resume, start, verify
 from bandits.runs.merge import merge
 from bandits.scheduler.settings import Settings
 
@@ -39,19 +41,90 @@ def played(folder, part=None, study=STUDY):
     return start(study, folder, Settings("serial", part=part)).place
 
 
+def rows(place):
+    """The log, whatever the order of its cells and files."""
+    return load(place).to_pandas().sort_values(["agent", "environment", "replication", "t"], ignore_index=True)
+
+
 def test_the_parts_of_an_array_are_the_run_of_one_machine(tmp_path):
     parts = [played(tmp_path / f"part-{k}", (k, 3)) for k in (1, 2, 3)]
-    assert [len(load(part).to_pandas().replication.unique()) for part in parts] == [3, 3, 4]
+    assert [rows(part).replication.nunique() for part in parts] == [3, 3, 4]
     merged = merge(parts, tmp_path / "whole")
     assert (merged.replications, merged.missing) == (20, 0)
-    alone, whole = load(played(tmp_path / "alone")), load(merged.place)
-    rows = ["cell", "replication", "t"]
-    assert (
-        whole.to_pandas()
-        .sort_values(rows, ignore_index=True)
-        .equals(alone.to_pandas().sort_values(rows, ignore_index=True))
-    )
-    assert whole.folder.facts()["status"] == "complete"
+    assert rows(merged.place).equals(rows(played(tmp_path / "alone")))
+    assert load(merged.place).folder.facts()["status"] == "complete"
+
+
+def test_a_part_that_was_stopped_goes_on_with_its_own_share(tmp_path):
+    part = played(tmp_path / "part", (2, 3))
+    before = rows(part)
+    next((tmp_path / "part").glob("log/*/*.parquet")).unlink()
+    for _ in range(2):
+        resume(part, Settings("serial"))
+        assert rows(part).equals(before)
+        assert load(part).folder.facts()["status"] == "part"
+
+
+@pytest.mark.parametrize("what", ["agents", "environments"])
+def test_agents_or_environments_that_were_played_apart_are_one_run(tmp_path, what):
+    study = STUDY.replace(environments=[*STUDY.environments, environment("bernoulli", means=[0.9, 0.1])])
+    parts = [played(tmp_path / str(i), study=study.replace(**{what: [getattr(study, what)[i]]})) for i in (0, 1)]
+    merged = merge(parts, tmp_path / "whole")
+    assert rows(merged.place).equals(rows(played(tmp_path / "alone", study=study)))
+    assert reopen(merged.place)[2].as_json() == study.as_json()
+    assert [finding.ok for finding in verify(merged.place)] == [True] * 4
+
+
+def test_runs_that_overlap_give_each_replication_once(tmp_path):
+    parts = [played(tmp_path / "short", study=STUDY.replace(replications=7)), played(tmp_path / "end", (2, 2))]
+    merged = merge(parts, tmp_path / "whole")
+    assert rows(merged.place).equals(rows(played(tmp_path / "alone")))
+    assert load(merged.place).dataset().count_rows() == len(rows(merged.place))
+
+
+@pytest.mark.parametrize("block", [1, 2])
+def test_the_replications_of_several_seeds_are_pooled(bandits, tmp_path, block):
+    study = STUDY.replace(block=block)
+    parts = [played(tmp_path / str(seed), study=study.replace(seed=seed, replications=2 * seed)) for seed in (10, 4)]
+    assert bandits("merge", *parts, "--out", "whole").code == 0
+    later, first = map(rows, parts)
+    expected = pd.concat([first, later.assign(replication=later.replication + 8)])
+    expected = expected.sort_values(["agent", "replication", "t"], ignore_index=True)
+    assert rows("whole").drop(columns="cell").equals(expected.drop(columns="cell"))
+    log = load("whole")
+    assert log.summary()[["agent", "replications"]].values.tolist() == [["ucb1", 28], ["thompson_beta", 28]]
+    assert log.compare()["paired"].tolist() == [True]
+    assert not {cell.cell for cell in log.cells} & {*first.cell, *later.cell}, "they hold other numbers"
+    for command in (("resume", "whole"), ("verify", "whole"), ("merge", "whole", parts[0], "--out", "twice")):
+        answer = bandits(*command)
+        assert (answer.code, "pools" in answer.err) == (2, True)
+
+
+def test_seeds_are_pooled_only_if_nothing_is_missing(tmp_path):
+    whole = played(tmp_path / "whole")
+    half = played(tmp_path / "half", (1, 2), STUDY.replace(seed=5))
+    with pytest.raises(RunFolderError, match="replications of seed 5 are missing"):
+        merge([whole, half], tmp_path / "out")
+    one_agent = played(tmp_path / "one", study=STUDY.replace(seed=5, agents=[agent("ucb1")]))
+    with pytest.raises(RunFolderError, match=r"thompson_beta on .* seed 5"):
+        merge([whole, one_agent], tmp_path / "out")
+    assert not (tmp_path / "out").exists()
+
+
+def test_an_agent_of_a_plug_in_joins_those_of_the_package(bandits, plugin):
+    options = ("--quiet", "--backend", "serial", "--smoke")
+    assert bandits("run", "quickstart", *options, "--only", "ucb1", "--out", "theirs").code == 0
+    mine = ("--plugin", plugin(PLAYS_ONE.replace("ARM", "0")), "--agent", "plays_one", "--only", "plays_one")
+    assert bandits("run", "quickstart", *options, *mine, "--out", "mine").code == 0
+    assert bandits("merge", "theirs", "mine", "--out", "whole").code == 0
+    with snippets.as_a_new_process():
+        assert [row["ok"] for row in bandits("verify", "whole", "--json").json] == [True] * 4
+
+
+def test_different_agents_of_one_title_are_refused(tmp_path):
+    parts = [played(tmp_path / str(c), study=STUDY.replace(agents=[agent("ucb1", c=c).named("mine")])) for c in (1, 2)]
+    with pytest.raises(RunFolderError, match="called 'mine on"):
+        merge(parts, tmp_path / "whole")
 
 
 def test_what_no_part_has_is_played_by_resume(tmp_path):
@@ -71,19 +144,19 @@ def test_parts_that_a_changed_plug_in_played_are_refused(bandits, plugin):
         )
     answer = bandits("merge", "part-1", "part-2", "--out", "whole")
     assert answer.code == 2
-    assert "were played by different code: a plug-in has changed between them" in answer.err
+    assert "different code" in answer.err
 
 
 def test_neural_runs_are_refused(bandits):
     assert bandits("run", "gaussian_ddim", "--smoke", "--quiet", "--backend", "serial", "--out", "run").code == 0
     answer = bandits("merge", "run", "--out", "whole")
-    assert (answer.code, answer.err) == (2, "error: run is a neural run: only runs of agents can be merged\n")
+    assert (answer.code, "is a neural run" in answer.err) == (2, True)
 
 
 def test_parts_of_another_run_are_refused(tmp_path):
-    parts = [played(tmp_path / "a", (1, 2)), played(tmp_path / "b", (2, 2), STUDY.replace(seed=5))]
-    with pytest.raises(RunFolderError, match=r"has another experiment than .*: only parts of one run can be merged"):
+    parts = [played(tmp_path / "a", (1, 2)), played(tmp_path / "b", (2, 2), STUDY.replace(horizon=60))]
+    with pytest.raises(RunFolderError, match="differ in horizon"):
         merge(parts, tmp_path / "whole")
     assert not (tmp_path / "whole").exists()
-    with pytest.raises(UsageError, match="--part is the number of a part and how many there are"):
+    with pytest.raises(UsageError, match=r"--part .*\(4, 3\)"):
         Settings(part=(4, 3))
