@@ -137,20 +137,20 @@ def in_one_line(error: BaseException, limit: int = 300) -> str:
 
 
 def with_place(error: BaseException) -> str:
-    """Like `in_one_line`, with the place in its author's code: ``ValueError: no such arm (mine.py:13, in act)``.
+    """Like `in_one_line`, with the location in its author's code: ``ValueError: no such arm (mine.py:13, in act)``.
 
-    An error without a message, such as a failed ``assert``, is told by its line of code.
+    An error without a message, such as a failed ``assert``, is shown with its line of code.
     """
-    said, found = in_one_line(error), _place_of(error)
-    if found is not None and not str(error):
-        said = f"{said}: {linecache.getline(*found[:2]).strip()}"
-    return said + place_of(error)
+    message, location = in_one_line(error), _location_of(error)
+    if location is not None and not str(error):
+        message = f"{message}: {linecache.getline(*location[:2]).strip()}"
+    return message + place_of(error)
 
 
 def place_of(error: BaseException) -> str:
     """Return " (mine.py:13, in act)" for the line of an agent or environment that raised, or an empty string."""
-    found = _place_of(error)
-    return "" if found is None else f" ({place_in(*found)})"
+    location = _location_of(error)
+    return "" if location is None else f" ({place_in(*location)})"
 
 
 def place_in(file: str, line: int, function: str) -> str:
@@ -169,11 +169,11 @@ def _is_from_numba(error: BaseException) -> bool:
     return type(error).__module__.startswith("numba.")
 
 
-def _place_of(error: BaseException) -> tuple[str, int, str] | None:
+def _location_of(error: BaseException) -> tuple[str, int, str] | None:
     """File, line and function in the code of the agent or environment that raised; None if none of it was running.
 
     That is the innermost line which belongs to neither the engine nor a library; in a library, the line that the engine
-    called: the author's code may be installed. An error of compilation has its place in its text.
+    called: the author's code may be installed. An error of compilation has its location in its text.
     """
     text = str(error) if _is_from_numba(error) else ""
     if compiled := re.search(r'File "([^"]+)", line (\d+):\s+def (\w+)', text):
@@ -183,7 +183,7 @@ def _place_of(error: BaseException) -> tuple[str, int, str] | None:
         for frame, line in traceback.walk_tb(error.__traceback__)
         if not _ENGINE.match(frame.f_globals.get("__name__", ""))
     ]
-    own = [found for found in theirs if not is_library(found[0])]
+    own = [location for location in theirs if not is_library(location[0])]
     return own[-1] if own else theirs[0] if theirs else None
 
 
@@ -194,11 +194,11 @@ def is_library(file: str) -> bool:
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """Return " Did you mean 'ucb1'?" for the nearest known name, or an empty string. UCB1 is as near as can be.
+    """Return " Did you mean 'ucb1'?" for the nearest known name, or an empty string. Case is ignored.
 
     A name that somebody has begun to type is nearer than one that contains it.
     """
-    names, typed = {one.lower(): one for one in known}, name.lower()
-    begun = sorted((one for one in names if len(typed) > 2 and one.startswith(typed)), key=len)
+    names, typed = {each.lower(): each for each in known}, name.lower()
+    begun = sorted((each for each in names if len(typed) > 2 and each.startswith(typed)), key=len)
     nearest = begun or difflib.get_close_matches(typed, list(names), n=1, cutoff=0.5)
     return f" Did you mean '{names[nearest[0]]}'?" if nearest else ""

@@ -11,6 +11,7 @@ import importlib.util
 import re
 import sys
 import tempfile
+import traceback
 from collections.abc import Sequence
 from contextlib import redirect_stdout, suppress
 from dataclasses import dataclass
@@ -29,7 +30,7 @@ class Plugin:
     """A plug-in file with the local modules that it imports, as they were read.
 
     Attributes:
-        sources: The file itself, and the others.
+        sources: The file itself first, then the modules.
     """
 
     sources: tuple[Source, ...]
@@ -42,9 +43,9 @@ class Plugin:
     @property
     def module(self) -> str:
         """Name of the module that it becomes: another one after an edit."""
-        place = hashlib.sha256(self.path.encode()).hexdigest()[:8]
+        location = hashlib.sha256(self.path.encode()).hexdigest()[:8]
         state = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
-        return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{place}_{state}")
+        return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{location}_{state}")
 
 
 _plugins: dict[str, Plugin] = {}  # by path: an edited file replaces its former text
@@ -141,10 +142,5 @@ def _forget_edited(plugin: Plugin) -> None:
 
 def _where(error: BaseException, path: str) -> str:
     """One line: type and message, and the last line of the plug-in that was running."""
-    trace, line = error.__traceback__, None
-    while trace is not None:
-        if trace.tb_frame.f_code.co_filename == path:
-            line = trace.tb_lineno
-        trace = trace.tb_next
-    place = "" if line is None else f" (line {line})"
-    return in_one_line(error) + place
+    lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == path]
+    return in_one_line(error) + (f" (line {lines[-1]})" if lines else "")

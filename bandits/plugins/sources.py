@@ -28,7 +28,7 @@ __all__ = ["Source", "engine_digest", "is_installed", "loaded_modules", "local_s
 
 _CODE = (".py", *EXTENSION_SUFFIXES)
 _SETTLED = 2 * 10**9  # ns: file systems tell edits apart that are as far from each other
-_hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # of files of the package: by what the file system says of them
+_hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of the package's files, by path
 
 
 @dataclass(frozen=True)
@@ -37,7 +37,7 @@ class Source:
 
     Attributes:
         folder: The folder from which it is imported.
-        name: Its place in there, such as ``helpers/ucb.py``.
+        name: Its path in that folder, such as ``helpers/ucb.py``.
         text: What it holds.
     """
 
@@ -70,26 +70,26 @@ def engine_digest(homes: Sequence[str] = tuple(_homes)) -> str:
     home, *checkout = homes
     below = [(home, home)]
     below += [(root, f"{root}/{folder}") for root in checkout for folder in ("agents", "environments", "experiments")]
-    found = {
+    files = {
         file.path[len(root) :].replace(os.sep, "/"): file for root, folder in below for file in _code_below(folder)
     }
     digest = hashlib.sha256()
-    for name, file in sorted(found.items()):
+    for name, file in sorted(files.items()):
         digest.update(f"{name} {_hash_of(file)}\n".encode())
     return digest.hexdigest()
 
 
 def _hash_of(file: os.DirEntry[str]) -> str:
     """Hash of a file, which is read again only if it may have changed: every run asks twice for hundreds of them."""
-    facts = file.stat()
-    stamp = facts.st_ino, facts.st_size, facts.st_mtime_ns, facts.st_ctime_ns
-    known, found = _hashes.get(file.path, ((), ""))
+    stat = file.stat()
+    stamp = stat.st_ino, stat.st_size, stat.st_mtime_ns, stat.st_ctime_ns
+    known, sha256 = _hashes.get(file.path, ((), ""))
     if known != stamp:
         now = time.time_ns()
-        found = hashlib.sha256(Path(file).read_bytes()).hexdigest()
-        if now - max(facts.st_mtime_ns, facts.st_ctime_ns) > _SETTLED:
-            _hashes[file.path] = stamp, found
-    return found
+        sha256 = hashlib.sha256(Path(file).read_bytes()).hexdigest()
+        if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _SETTLED:
+            _hashes[file.path] = stamp, sha256
+    return sha256
 
 
 def local_sources(file: Path) -> tuple[Source, ...]:
@@ -101,15 +101,15 @@ def local_sources(file: Path) -> tuple[Source, ...]:
         PluginError: A module that lies beside the file is hidden by another of its name.
         OSError: The file cannot be read.
     """
-    found: dict[Path, Source] = {}
+    sources: dict[Path, Source] = {}
     waiting = [(file.parent, file)]
     while waiting:
         folder, path = waiting.pop()
-        if path not in found:
-            found[path] = Source(str(folder), path.relative_to(folder).as_posix(), path.read_bytes())
-            for name in _imported(found[path].text):
+        if path not in sources:
+            sources[path] = Source(str(folder), path.relative_to(folder).as_posix(), path.read_bytes())
+            for name in _imported(sources[path].text):
                 waiting += _files_of(name, folder, path)
-    return tuple(found.values())
+    return tuple(sources.values())
 
 
 def _imported(text: bytes) -> set[str]:
@@ -126,14 +126,14 @@ def _imported(text: bytes) -> set[str]:
 
 def loaded_modules() -> tuple[Source, ...]:
     """The local modules that this process has imported."""
-    found = []
+    sources = []
     for name, module in sorted(sys.modules.items()):
         path = Path(getattr(module, "__file__", None) or "").as_posix()
         for tail in (f"/{name.replace('.', '/')}.py", f"/{name.replace('.', '/')}/__init__.py"):
             if path.endswith(tail) and name != "__main__" and not is_installed(name):
                 with suppress(OSError):
-                    found.append(Source(path.removesuffix(tail), tail[1:], Path(path).read_bytes()))
-    return tuple(found)
+                    sources.append(Source(path.removesuffix(tail), tail[1:], Path(path).read_bytes()))
+    return tuple(sources)
 
 
 def is_installed(module: str) -> bool:
@@ -141,8 +141,8 @@ def is_installed(module: str) -> bool:
     top = module.partition(".")[0]
     if top in sys.stdlib_module_names or top == "bandits":
         return True
-    place = next(iter(getattr(sys.modules.get(top), "__path__", ())), getattr(sys.modules.get(top), "__file__", None))
-    return place is not None and _holds_installed(Path(place).parent)
+    path = next(iter(getattr(sys.modules.get(top), "__path__", ())), getattr(sys.modules.get(top), "__file__", None))
+    return path is not None and _holds_installed(Path(path).parent)
 
 
 def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, Path]]:
@@ -153,7 +153,7 @@ def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, P
         spec = None
     if spec is None:
         return
-    packages = [Path(place) for place in spec.submodule_search_locations or ()]
+    packages = [Path(path) for path in spec.submodule_search_locations or ()]
     files = [Path(spec.origin)] if spec.has_location and spec.origin and not packages else []
     folder = next((path.parent for path in [*packages, *files]), None)
     if folder is None or (folder != beside and _holds_installed(folder)):

@@ -1,8 +1,8 @@
 """Whose code a run may load: the plug-ins that this user has run, and no others.
 
-``run.json`` names the plug-ins of a run, and may come from anybody. Beside each stands a seal that only this user can
+``run.json`` names the plug-ins of a run, and may come from anybody. Each has a signature that only this user can
 make, with a secret key that never leaves the user's state folder: it says that the user has run the file at that path.
-A seal holds after an edit, but not once the file belongs to somebody else.
+A signature holds after an edit, but not once the file belongs to somebody else.
 """
 
 from __future__ import annotations
@@ -20,36 +20,37 @@ from typing import Any
 from ..errors import PluginError, RunFolderError
 from .files import load_plugin, plugins
 
-__all__ = ["load_plugins_of", "seal"]
+__all__ = ["load_plugins_of", "signature"]
 
-_SIZE = 32
+_KEY_BYTES = 32
 
 
 def load_plugins_of(facts: Mapping[str, Any], place: str) -> list[str]:
     """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
 
-    One that was named now stands in for one of its name or content that lies elsewhere.
+    A plug-in that was named now stands in for a recorded one with the same file name or content.
 
     Returns:
         A line for each file that has changed since.
 
     Raises:
-        PluginError: One is gone, or not this user's.
-        RunFolderError: run.json names them in another way than we do.
+        PluginError: A plug-in is gone, or not this user's.
+        RunFolderError: The list of plug-ins in run.json is malformed.
     """
     try:
         recorded = (facts.get("resumed") or [facts])[-1]["plugins"]
-        hashes = {str(file["path"]): str(file["sha256"]) for one in recorded for file in (one, *one.get("imports", ()))}
+        files = [file for plugin in recorded for file in (plugin, *plugin.get("imports", ()))]
+        hashes = {str(file["path"]): str(file["sha256"]) for file in files}
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json was not written by bandits, or was edited: its plug-ins") from error
     named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
     elsewhere = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
-    for path, given in {str(one["path"]): one.get("seal") for one in recorded}.items():
+    for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
         if Path(path).name not in elsewhere and hashes[path] not in elsewhere.values():
-            _check_ours(path, path in named or _is_sealed(path, given), place)
+            _check_ours(path, path in named or _is_signed(path, signed), place)
             load_plugin(path)
-    kept = "has changed since the run was last played; the run keeps its settings and its finished parts"
-    return [f"{name} {kept}" for name in _changed(hashes)]
+    remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
+    return [f"{name} {remark}" for name in _changed(hashes)]
 
 
 def _check_ours(path: str, known: bool, place: str) -> None:
@@ -70,38 +71,38 @@ def _changed(hashes: Mapping[str, str]) -> Iterator[str]:
             yield Path(path).name
 
 
-def seal(path: str) -> str | None:
-    """The seal of a plug-in that runs here; None where no key can be kept."""
+def signature(path: str) -> str | None:
+    """The signature of a plug-in that runs here; None where no key can be kept."""
     try:
-        said = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
-        return hmac.digest(_key(), said, "sha256").hex()
+        message = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
+        return hmac.digest(_key(), message, "sha256").hex()
     except (OSError, RuntimeError):  # a home that is missing or cannot be written: plug-ins must be named each time
         return None
 
 
-def _is_sealed(path: str, given: object) -> bool:
-    """Whether this user has sealed the file."""
-    expected = seal(path)
-    return expected is not None and isinstance(given, str) and hmac.compare_digest(expected.encode(), given.encode())
+def _is_signed(path: str, recorded: object) -> bool:
+    """Whether a recorded signature is this user's, for this file."""
+    expected = signature(path)
+    return expected is not None and hmac.compare_digest(expected.encode(), str(recorded).encode())
 
 
 def _key() -> bytes:
     """The user's key, made on first use; whoever comes first makes it for all."""
-    place = _state_folder() / "key"
+    path = _state_folder() / "key"
     with suppress(FileNotFoundError):
-        if len(key := place.read_bytes()) == _SIZE:
+        if len(key := path.read_bytes()) == _KEY_BYTES:
             return key
-        place.unlink()  # cut short when the power failed
-    place.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    fresh = place.with_name(f".key-{secrets.token_hex(8)}")
+        path.unlink()  # cut short when the power failed
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    fresh = path.with_name(f".key-{secrets.token_hex(8)}")
     try:
         fresh.touch(0o600, exist_ok=False)
-        fresh.write_bytes(secrets.token_bytes(_SIZE))
+        fresh.write_bytes(secrets.token_bytes(_KEY_BYTES))
         with suppress(FileExistsError):
-            os.link(fresh, place)
+            os.link(fresh, path)
     finally:
         fresh.unlink(missing_ok=True)
-    return place.read_bytes()
+    return path.read_bytes()
 
 
 def _state_folder() -> Path:

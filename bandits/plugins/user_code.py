@@ -28,7 +28,7 @@ class Definition:
     Attributes:
         kind, name: What it is registered as.
         data: The pickled entry; empty if it cannot be pickled.
-        why_not: Why it cannot.
+        why_not: Why it cannot be pickled.
     """
 
     kind: Kind

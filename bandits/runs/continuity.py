@@ -25,9 +25,9 @@ class Continued(NamedTuple):
     """A run as this version goes on with it.
 
     Attributes:
-        cells: Cells that are what they were.
-        others: Label of each cell that is not, and the reason, by key.
-        table: What cells.parquet is to say: of the others what it said.
+        cells: Cells that this version declares as they were recorded.
+        others: Label of each cell that has changed, and the reason, by key.
+        table: The new cells.parquet; rows of changed cells stay as they were.
         described: Whether cells.parquet was there and whole.
     """
 
@@ -54,15 +54,15 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
         return Continued(plan.cells, {}, plan.table, described=False)
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    other = f"it has changed since {begun_by(facts)}, which began the run: resume it with that, or start a new run"
+    by_default = f"it has changed since {begun_by(facts)}, which began the run: resume it with that, or start a new run"
     others = {}
     for key, row in rows.items():
         if key not in now and row.get("kind") != "training":
             names = [row[kind] for kind in ("agent", "trial", "environment") if kind in row]
-            others[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), other)
-    kept = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
+            others[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), by_default)
+    unchanged = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
     rest = recorded.filter(pa.array([key not in now for key in rows], pa.bool_()))
-    table = pa.concat_tables([kept, rest], promote_options="default")
+    table = pa.concat_tables([unchanged, rest], promote_options="default")
     return Continued([cell for cell in plan.cells if cell.key in rows], others, table, described=True)
 
 
@@ -85,16 +85,16 @@ def changed(
     parts = {cell.key: folder.parts(cell.key) for cell in cells}
     begun = [cell for cell in cells if parts[cell.key] and missing_ranges(cell.replications, parts[cell.key])]
     if plays_on(facts):
-        first = {label: cell for cell in reversed(begun) for label in _brought(cell)}
+        first = {label: cell for cell in reversed(begun) for label in _user_parts(cell)}
         some = {cell.key: cell for cell in first.values()}
         if all(_plays_alike(folder, jobs[key], parts[key][-1:], apart, beside=1) for key in some):
             return {}
     if begun:
         progress.say("playing some finished replications again, to see whether the code is still the same")
-    other = facts["versions"].get("bandits") != __version__
+    remedy = f"resume it with {begun_by(facts)}, or " if facts["versions"].get("bandits") != __version__ else ""
     why = (
         "it no longer plays as in its finished replications, for its code, or a file that it reads, has changed since "
-        f"{folder.place} was written: {f'resume it with {begun_by(facts)}, or ' if other else ''}start a new run"
+        f"{folder.place} was written: {remedy}start a new run"
     )
     return {
         cell.key: (cell.label, why)
@@ -103,15 +103,15 @@ def changed(
     }
 
 
-def _brought(cell: AnyCell) -> list[str]:
-    """Labels of what does not come with the package."""
+def _user_parts(cell: AnyCell) -> list[str]:
+    """Labels of its agent, environment or trial, where they do not come with the package."""
     return [part.full_label for part in vars(cell).values() if isinstance(part, Spec) and not part.built_in]
 
 
 def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: Apart, beside: int = 15) -> bool:
-    """Whether a job gives the first replications of its first part and of its last one again: each had one code.
+    """Whether a job repeats the first ``1 + beside`` replications of its first part, and of its last one.
 
-    With each of the two, some ``beside`` it are played, as a batch.
+    One version of the code wrote a whole part, so its beginning stands for all of it.
     """
     what = f"playing {job.label} again"
     try:
@@ -123,10 +123,10 @@ def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: Apar
 
 
 def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
-    """What cells lack that cannot go on, as failures; nothing of those that are complete."""
-    found = []
+    """A failure for each cell that cannot go on and is not complete."""
+    failures = []
     for key, (label, why) in others.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):
             first, last = missing[0][0], sum(missing[-1]) - 1
-            found.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {why}"))
-    return found
+            failures.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {why}"))
+    return failures

@@ -1,28 +1,33 @@
-"""What a run will cost, before it is started: predicted from a short play of its cells on this machine."""
+"""What a run will cost, before it is started: time, from a short play of its cells, and room on the disk."""
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from statistics import fmean
 from typing import Any
 
+from ..errors import UsageError
 from ..scheduler.agenda import TASK_SECONDS, cut
 from ..scheduler.apart import Apart
+from ..scheduler.backends import choose_backend
 from ..scheduler.jobs import Estimate
 from ..scheduler.progress import Progress, SilentProgress
-from ..scheduler.run_jobs import choose_backend
 from ..scheduler.settings import Settings
 from ..simulation.cell import Cell
 from ..simulation.experiment import Experiment
+from ..text.wording import file_size
 from .declarations import planned
 
-__all__ = ["Costs", "predict"]
+__all__ = ["Costs", "check_room", "predict"]
 
 MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand for the others
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
 START_S = 1.0  # until worker processes play
 CELL_S = 0.007  # to plan a cell, and to write its file
+ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
 
 
 @dataclass(frozen=True)
@@ -68,28 +73,28 @@ def predict(
         groups = _groups(cells)
         chosen = _some(groups, len(cells))
         patience = min(1.0, PATIENCE_S / len(chosen))
-        found = dict[int, Estimate]()
+        estimates = dict[int, Estimate]()
         for i in chosen:
-            found[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
-            progress.say(f"[{len(found)}/{len(chosen)}] measured {jobs[i].label}")
+            estimates[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
+            progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
     seconds, tasks, replications, size = 0.0, 0, 0, 0
     for group in groups.values():
-        usual = _mean([found[i] for i in group if i in found])
+        usual = _mean([estimates[i] for i in group if i in estimates])
         for i in group:
-            estimate = found.get(i, usual)
+            estimate = estimates.get(i, usual)
             first, end = settings.replications_of(jobs[i].replications, jobs[i].block)
             replications += end - first
             seconds += CELL_S + estimate.once + (end - first) * estimate.seconds
             size += round((end - first) * estimate.size)
             tasks += sum(1 for _ in cut(jobs[i], first, end - first, estimate, TASK_SECONDS))
-    serial = choose_backend(settings, seconds).name == "serial"
+    serial = choose_backend(settings, seconds) == "serial"
     workers = 1 if serial else settings.worker_count
     wall = seconds if serial else START_S + seconds / workers
-    return Costs(len(cells), len(found), replications, seconds, wall, workers, tasks, size)
+    return Costs(len(cells), len(estimates), replications, seconds, wall, workers, tasks, size)
 
 
 def _groups(cells: Sequence[Cell]) -> dict[tuple[str, str], list[int]]:
-    """Places of the cells, by the names of agent and environment."""
+    """Indices of the cells, by the names of agent and environment."""
     groups: dict[tuple[str, str], list[int]] = {}
     for i, cell in enumerate(cells):
         groups.setdefault((cell.agent.name, cell.environment.name), []).append(i)
@@ -97,12 +102,35 @@ def _groups(cells: Sequence[Cell]) -> dict[tuple[str, str], list[int]]:
 
 
 def _some(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
-    """Places of the cells to measure: all, or evenly spaced ones of each group."""
+    """Indices of the cells to measure: all, or evenly spaced ones of each group."""
     each = cells if cells <= MOST_MEASURED else max(1, MOST_MEASURED // len(groups))
     return [i for group in groups.values() for i in group[:: -(-len(group) // each)]]
 
 
-def _mean(found: Sequence[Estimate]) -> Estimate:
+def _mean(estimates: Sequence[Estimate]) -> Estimate:
     """What cells cost that were not measured, from others of their group."""
-    seconds, once, size = (fmean(getattr(one, name) for one in found) for name in ("seconds", "once", "size"))
-    return replace(found[0], seconds=seconds, once=once, size=size)
+    seconds, once, size = (fmean(getattr(each, name) for each in estimates) for name in ("seconds", "once", "size"))
+    return replace(estimates[0], seconds=seconds, once=once, size=size)
+
+
+def check_room(cells: Sequence[Any], settings: Settings, out: str | Path | None) -> None:
+    """Refuse a run whose log would need twice the room that there is on this machine's disk.
+
+    Raises:
+        UsageError: It would.
+    """
+    if "://" in str(out):
+        return
+    rows = 0
+    for cell in cells:
+        if (rounds := getattr(cell, "checkpoints", None)) is not None:  # neural runs log little
+            first, end = settings.replications_of(cell.replications, cell.block)
+            rows += (end - first) // cell.block * len(rounds)
+    path = Path(out or "results").absolute()
+    nearest = next((folder for folder in (path, *path.parents) if folder.is_dir()), None)
+    if nearest is None or rows * ROW_BYTES < 2 * (free := shutil.disk_usage(nearest).free):
+        return
+    raise UsageError(
+        f"the log would take about {file_size(rows * ROW_BYTES)}, and {nearest} has room for {file_size(free)}: use "
+        "--log summary, or record fewer rounds with --checkpoints (in Python: experiment.summarised(), checkpoints=20)"
+    )

@@ -26,7 +26,7 @@ __all__ = ["Planned", "begun_by", "jobs_of", "planned", "read_declaration", "reo
 
 @dataclass(frozen=True)
 class Planned:
-    """What an experiment comes to.
+    """The plan of an experiment.
 
     Attributes:
         cells: Its cells.
@@ -53,15 +53,12 @@ def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False) -> 
     try:
         cells, left_out, description = apart(what, _plan, experiment, lenient)
     except PlayError:
-        broken = [spec.full_label for spec in _agents(experiment) if _breaks(experiment.replace(agents=[spec]), apart)]
-        if len(broken) == len(_agents(experiment)):
+        agents = getattr(experiment, "agents", ())
+        broken = [spec.full_label for spec in agents if _breaks(experiment.replace(agents=[spec]), apart)]
+        if len(broken) == len(agents):
             raise
         cells, left_out, description = apart(what, _plan, experiment, lenient, broken)
     return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
-
-
-def _agents(experiment: Declaration) -> Sequence[Spec]:
-    return getattr(experiment, "agents", ())
 
 
 def _breaks(experiment: Declaration, apart: Apart) -> bool:
@@ -136,23 +133,24 @@ def begun_by(facts: Mapping[str, Any]) -> str:
 
 
 def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:
-    """Complete a declaration of version 0.1.0: it says no defaults, but cells.parquet has every parameter."""
+    """Complete a declaration of version 0.1.0: it has no defaults, but cells.parquet has every parameter."""
     lists: dict[str, SpecKind] = {
         "environments": "environment", "agents": "agent", "trials": "trial", "against": "trial", "about": "trial",
     }  # fmt: skip  # a table
-    lacking = [(kind, one) for name, kind in lists.items() for one in declared.get(name, ()) if "defaults" not in one]
+    entries = [(kind, entry) for name, kind in lists.items() for entry in declared.get(name, ())]
+    lacking = [(kind, entry) for kind, entry in entries if "defaults" not in entry]
     if not lacking:
         return
     try:
         rows = folder.cells().to_pylist()
     except RunFolderError:  # then they are those of today
         return
-    for kind, one in lacking:
-        spec = Spec.from_json(kind, one)
+    for kind, entry in lacking:
+        spec = Spec.from_json(kind, entry)
         column = "parameters" if kind == "trial" else f"{kind}_parameters"
         for row in rows:
             if row[f"{kind}_name"] == spec.name and row[kind] in (spec.label, spec.full_label):
-                one["defaults"] = {name: v for name, v in json.loads(row[column]).items() if name not in spec.given}
+                entry["defaults"] = {name: v for name, v in json.loads(row[column]).items() if name not in spec.given}
 
 
 def jobs_of(experiment: Declaration, cells: Sequence[AnyCell], settings: Settings) -> dict[str, Job]:

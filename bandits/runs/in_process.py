@@ -82,11 +82,11 @@ def play_here(experiment: Experiment) -> Log:
     for line in left_out_lines(left_out):
         warnings.warn(line, stacklevel=3)
     tables = {}
-    with progress_line() as tell:
+    with progress_line() as show:
         for i, cell in enumerate(cells):
 
-            def told(share: float, before: int = i, label: str = cell.label) -> None:
-                tell((before + share) / len(cells), label)
+            def on_progress(share: float, before: int = i, label: str = cell.label) -> None:
+                show((before + share) / len(cells), label)
 
-            tables[cell.key] = SimulationJob(cell).run(0, cell.replications, told)
+            tables[cell.key] = SimulationJob(cell).run(0, cell.replications, on_progress)
     return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables)

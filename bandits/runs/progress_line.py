@@ -5,9 +5,8 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from importlib import import_module
-from typing import Any
 
 from ..text.html import html
 from ..text.wording import one_line
@@ -17,74 +16,48 @@ __all__ = ["progress_line"]
 SOON_S = 0.5  # who waits for less needs no bar
 PAUSE_S = 0.1
 
+Show = Callable[[float, str], None]  # takes the share that is done, and the label of what is played
+
 
 @contextmanager
-def progress_line() -> Iterator[Callable[[float, str], None]]:
-    """Yield what is to be told the share done, and of what; its bar is gone at the end."""
-    bar, last = _bar(), time.monotonic() + SOON_S - PAUSE_S
+def progress_line() -> Iterator[Show]:
+    """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end."""
+    in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
+    visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
+    due, bar = time.monotonic() + SOON_S, None
 
-    def tell(share: float, what: str) -> None:
-        nonlocal last
-        if bar is not None and time.monotonic() - last > PAUSE_S:
-            bar.show(share, what)
-            last = time.monotonic()
+    def show(share: float, label: str) -> None:
+        nonlocal due, bar
+        if visible and time.monotonic() > due:
+            bar = bar or at_end.enter_context(_in_notebook() if in_notebook else _on_terminal())
+            bar(share, label)
+            due = time.monotonic() + PAUSE_S
+
+    with ExitStack() as at_end:
+        yield show
+
+
+@contextmanager
+def _in_notebook() -> Iterator[Show]:
+    display = import_module("IPython.display")
+    output = display.display(display.HTML(""), display_id=True)
+
+    def show(share: float, label: str) -> None:
+        bar = html("<progress max=1 value={share}></progress> {label}", share=f"{share:.3f}", label=label)
+        output.update(display.HTML(bar))
 
     try:
-        yield tell
+        yield show
     finally:
-        if bar is not None:
-            bar.clear()
+        output.update(display.HTML(""))
 
 
-def _bar() -> _InNotebook | _OnTerminal | None:
-    if "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel"):
-        return _InNotebook()
-    return _OnTerminal() if sys.stderr is not None and sys.stderr.isatty() else None
+@contextmanager
+def _on_terminal() -> Iterator[Show]:
+    from rich.console import Console
+    from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
 
-
-class _InNotebook:
-    def __init__(self) -> None:
-        self._display: Any = import_module("IPython.display")
-        self._place: Any = None
-
-    def show(self, share: float, what: str) -> None:
-        self._put(html("<progress max=1 value={share}></progress> {what}", share=f"{share:.3f}", what=what))
-
-    def clear(self) -> None:
-        if self._place is not None:
-            self._put("")
-
-    def _put(self, text: str) -> None:
-        shown = self._display.HTML(text)
-        if self._place is None:
-            self._place = self._display.display(shown, display_id=True)
-        else:
-            self._place.update(shown)
-
-
-class _OnTerminal:
-    def __init__(self) -> None:
-        self._bars: Any = None
-
-    def show(self, share: float, what: str) -> None:
-        if self._bars is None:
-            self._start()
-        self._bars.update(self._bars.task_ids[0], completed=share, description=one_line(what))
-
-    def clear(self) -> None:
-        if self._bars is not None:
-            self._bars.stop()
-
-    def _start(self) -> None:
-        from rich.console import Console
-        from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
-
-        columns = (
-            BarColumn(),
-            TaskProgressColumn(),
-            TimeRemainingColumn(),
-            TextColumn("{task.description}", markup=False),
-        )
-        self._bars = Progress(*columns, console=Console(file=sys.stderr), transient=True)
-        self._bars.add_task("", total=1.0)
-        self._bars.start()
+    columns = BarColumn(), TaskProgressColumn(), TimeRemainingColumn(), TextColumn("{task.description}", markup=False)
+    with Progress(*columns, console=Console(file=sys.stderr), transient=True) as bars:
+        task = bars.add_task("", total=1.0)
+        yield lambda share, label: bars.update(task, completed=share, description=one_line(label))

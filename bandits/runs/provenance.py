@@ -22,7 +22,7 @@ from typing import Any
 
 from ..plugins import plugins
 from ..plugins.sources import engine_digest
-from ..plugins.trust import seal
+from ..plugins.trust import signature
 from ..plugins.user_code import definitions
 from ..version import __version__
 
@@ -41,8 +41,8 @@ def code_states(facts: Mapping[str, Any] | None = None) -> list[str]:
     before = set() if facts is None else set(facts.get("code", [UNKNOWN]))
     if definitions():
         return sorted(before | {UNKNOWN})
-    brought = [source.sha256 for plugin in plugins() for source in plugin.sources]
-    now = {json.dumps([engine, versions(), *brought], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
+    hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
+    now = {json.dumps([engine, versions(), *hashes], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
     return sorted(before | {hashlib.sha256(state.encode()).hexdigest() for state in now})
 
 
@@ -53,13 +53,13 @@ def plays_on(facts: Mapping[str, Any]) -> bool:
 
 
 def plugin_facts() -> list[dict[str, Any]]:
-    """Path, hash and seal of the plug-ins, and path and hash of the local modules that they import."""
+    """Path, hash and signature of the plug-ins, and path and hash of the local modules that they import."""
     return [
         {
             "path": plugin.path,
             "sha256": plugin.sources[0].sha256,
             "imports": [{"path": source.path, "sha256": source.sha256} for source in plugin.sources[1:]],
-            "seal": seal(plugin.path),
+            "seal": signature(plugin.path),
         }
         for plugin in plugins()
     ]
@@ -70,8 +70,8 @@ def versions() -> Mapping[str, str]:
     """Versions of the package, of Python, of the libraries that numbers may depend on, and of installed plug-ins."""
     names = ["numpy", "scipy", "numba", "pyarrow", "pandas", *(["ray"] if find_spec("ray") else [])]
     own = {"bandits": __version__, "python": platform.python_version()}
-    brought = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
-    return own | {name: metadata.version(name) for name in names} | {dist.name: dist.version for dist in brought}
+    installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
+    return own | {name: metadata.version(name) for name in names} | {dist.name: dist.version for dist in installed}
 
 
 def machine() -> dict[str, Any]:
@@ -89,14 +89,9 @@ def commit() -> str | None:
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():
         return None
+    command = ["git", "-C", str(root), "describe", "--always", "--dirty", "--abbrev=40"]
     try:
-        answer = subprocess.run(
-            ["git", "-C", str(root), "describe", "--always", "--dirty", "--abbrev=40"],
-            capture_output=True,
-            text=True,
-            timeout=10,
-            check=True,
-        )
+        described = subprocess.run(command, capture_output=True, text=True, timeout=10, check=True)
     except (OSError, subprocess.SubprocessError):
         return None
-    return answer.stdout.strip()
+    return described.stdout.strip()

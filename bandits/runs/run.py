@@ -5,36 +5,32 @@ Both leave a run folder whose status is "complete", "failed" (some cells), or "i
 
 from __future__ import annotations
 
-import dataclasses
 import signal
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
-from ..errors import (
-    BanditsError,
-    RunFolderError,
-    StoreError,
-)
+from ..errors import BanditsError, RunFolderError, StoreError
 from ..scheduler.apart import Apart
 from ..scheduler.declaration import Declaration
 from ..scheduler.jobs import AnyCell, Job
-from ..scheduler.processes import held_back, stop_workers_here
+from ..scheduler.processes import held_back, stop_workers_here, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
-from ..scheduler.run_jobs import Failure, WorkDone, run_jobs, terminate_as_interrupt, total_timing
+from ..scheduler.run_jobs import Failure, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
 from ..store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_of_failures
 from ..version import __version__
 from .continuity import changed, continued, lacking
+from .costs import check_room
 from .declarations import jobs_of, planned, reopen
 from .provenance import code_states, commit, machine, plugin_facts, versions
-from .room import check_room
 
 __all__ = ["Run", "extend", "resume", "start"]
 
@@ -101,7 +97,7 @@ def start(
         "machine": machine(),
     }
     if settings.part is not None:
-        facts["part"] = list(settings.part)
+        facts["part"] = settings.part
     for line in left_out_lines(plan.left_out):
         progress.say(line)
     folder = RunFolder.create(out, experiment.name, facts, plan.table)
@@ -129,7 +125,7 @@ def resume(
         progress: As for `start`.
         batch: Replications per batch.
         replications: New total number of replications, if you want to add some.
-        moved: New places of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
+        moved: New paths of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
 
     Raises:
         UsageError: The folder cannot be continued; nothing was run.
@@ -139,17 +135,17 @@ def resume(
     folder, facts, experiment = reopen(place, progress)
     if moved:
         experiment = experiment.moved(**moved)
-        facts["experiment"] = experiment.as_json()
     if replications is not None:
         if replications < experiment.replications:
             raise RunFolderError(
                 f"{place} has {experiment.replications} replications: a run can be continued, not shortened"
             )
         experiment = experiment.replace(replications=replications)
+    if moved or replications is not None:
         facts["experiment"] = experiment.as_json()
     settings = settings or Settings()
-    if "part" in facts:
-        settings = dataclasses.replace(settings, part=tuple(facts["part"]))
+    if part := settings.part or facts.get("part"):
+        facts["part"], settings = list(part), replace(settings, part=tuple(part))
     with Apart(settings.task_timeout, progress) as apart:
         run = _resume(folder, facts, experiment, settings, progress, batch, apart)
     warn_of_failures([folder], stacklevel=2)
@@ -165,23 +161,17 @@ def extend(
 ) -> Run:
     """Go on with a run of this process: play more replications of some of its cells.
 
-    What failed before still counts as failed, and the time as spent.
-
-    Args:
-        run: What `start` returned.
-        replications: How many each of these cells has then, by key.
-        settings: As for `start`.
-        progress: As for `start`.
-        batch: As for `start`.
+    ``replications`` has their new totals, by key; the other arguments are those of `start`. What failed before still
+    counts as failed, and the time as spent.
     """
     settings, progress = settings or Settings(), progress or bars_on_terminal()
     folder, facts, experiment = reopen(run.place, progress)
     some: Any = [cell for cell in run.cells if cell.key in replications]
-    more = [dataclasses.replace(cell, replications=replications[cell.key]) for cell in some]
+    more = [replace(cell, replications=replications[cell.key]) for cell in some]
     with folder.locked():
-        longer = _run(folder, facts, experiment, more, settings, progress, batch, run)
+        longer = _run(folder, facts, experiment, more, settings, progress, batch, run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
-    return dataclasses.replace(longer, cells=run.cells, waiting=run.waiting)
+    return replace(longer, cells=run.cells, waiting=run.waiting)
 
 
 def _resume(
@@ -196,15 +186,11 @@ def _resume(
     plan = planned(experiment, apart, lenient=True)
     cells, others, table, described = continued(folder, facts, plan)
     stuck = lacking(folder, others, experiment.replications)
-    unfit = [found for cell in cells for found in folder.unfit(cell.key)]
-
-    def lacks(cell: AnyCell) -> bool:
-        first, end = settings.replications_of(cell.replications, getattr(cell, "block", 1))
-        return bool(missing_ranges(end, folder.unopened_parts(cell.key), first))
-
-    finished = described and facts["status"] == ("complete" if settings.part is None else "part")
+    unfit = [(part, why) for cell in cells for part, why in folder.unfit(cell.key)]
+    lacks = partial(_lacks, folder, settings)
+    finished = described and facts["status"] == _final_status(facts)
     if finished and not (stuck or unfit or any(map(lacks, cells))):
-        if not alike(facts, folder.facts()):  # but something new was said of the experiment
+        if not alike(facts, folder.facts()):  # but the declaration has changed
             with folder.locked():
                 folder.write_cells(table)
                 folder.write_facts(facts)
@@ -213,8 +199,7 @@ def _resume(
         for part, why in unfit:
             progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
         jobs = jobs_of(experiment, cells, settings)
-        others = changed(folder, facts, jobs, cells, progress, apart)
-        stuck += lacking(folder, others, experiment.replications)
+        stuck += lacking(folder, changed(folder, facts, jobs, cells, progress, apart), experiment.replications)
         apart.end()
         cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
         if stuck and not any(map(lacks, cells)):
@@ -226,9 +211,7 @@ def _resume(
         facts.setdefault("resumed", []).append(call)
         folder.write_facts(facts | {"status": "running"})
         folder.write_cells(table)
-        return _run(
-            folder, facts, experiment, cells, settings, progress, batch, Run(folder.place, cells, stuck, False, 0.0)
-        )
+        return _run(folder, facts, experiment, cells, settings, progress, batch, stuck)
 
 
 def _run(
@@ -239,27 +222,29 @@ def _run(
     settings: Settings,
     progress: Progress,
     batch: int | None,
-    earlier: Run | None = None,
+    earlier_failures: Sequence[Failure] = (),
+    earlier_wall_s: float = 0.0,
 ) -> Run:
-    begun = time.monotonic() - (earlier.wall_s if earlier else 0.0)
+    """Play what the cells lack, and say in run.json how it ended."""
+    begun = time.monotonic() - earlier_wall_s
     facts.update(status="running", failures=[])
-    before = facts["timing"]
-    last_written = [begun]
+    before, written_at = facts["timing"], begun
 
-    def note(outcome: WorkDone, *, now: bool = False) -> None:
+    def write_timing(outcome: Outcome, *, now: bool = False) -> None:
         """Keep the timing in run.json fresh, but not for every small part."""
-        if now or time.monotonic() - last_written[0] > 5.0:
+        nonlocal written_at
+        if now or time.monotonic() - written_at > 5.0:
             facts["timing"] = total_timing([*before.items(), *outcome.timing.items()])
             folder.write_facts(facts)
-            last_written[0] = time.monotonic()
+            written_at = time.monotonic()
 
-    outcome = WorkDone()
+    outcome = Outcome()
     with terminate_as_interrupt():
         try:
             jobs = experiment.jobs(cells, settings, batch)
-            outcome = run_jobs(jobs, folder, settings, progress, note)
+            outcome = run_jobs(jobs, folder, settings, progress, write_timing)
             if not outcome.interrupted:
-                _check_all_there(folder, jobs, settings, {one.cell for one in outcome.failures} | {*outcome.waiting})
+                _check_all_there(folder, jobs, settings, outcome)
         except KeyboardInterrupt:  # before the first task, or after the last one
             outcome.interrupted = True
         except BaseException:
@@ -268,39 +253,48 @@ def _run(
             raise
         finally:
             progress.close()
-        outcome.failures[:0] = earlier.failures if earlier else ()
-        with held_back(signal.SIGINT, signal.SIGTERM):  # whoever is in a hurry is told how to go on
-            facts |= _findings(facts, outcome)
-            if facts["status"] == "complete" and settings.part is not None:
-                facts["status"] = "part"
+        outcome.failures[:0] = earlier_failures
+        with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
+            facts |= _facts_at_end(facts, outcome)
             facts.update(finished=_utc(), wall_s=time.monotonic() - begun, workers=settings.worker_count)
-            note(outcome, now=True)
+            write_timing(outcome, now=True)
     return Run(folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting)
 
 
-def _findings(facts: Mapping[str, Any], outcome: WorkDone) -> dict[str, Any]:
+def _facts_at_end(facts: Mapping[str, Any], outcome: Outcome) -> dict[str, Any]:
     """What run.json says of a call that has ended."""
-    found: dict[str, Any] = {
-        "status": "interrupted" if outcome.interrupted else "failed" if outcome.failures else "complete",
+    ended: dict[str, Any] = {
+        "status": "interrupted" if outcome.interrupted else "failed" if outcome.failures else _final_status(facts),
         "failures": [asdict(failure) for failure in outcome.failures],
         "backend": outcome.backend,
         "code": code_states(facts),  # a worker that began late plays what somebody has edited meanwhile
     }
     for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
         if new:
-            found[name] = list(dict.fromkeys([*facts.get(name, ()), *new]))
-    return found
+            ended[name] = list(dict.fromkeys([*facts.get(name, ()), *new]))
+    return ended
 
 
-def _check_all_there(folder: RunFolder, jobs: Sequence[Job], settings: Settings, undone: set[str]) -> None:
+def _final_status(facts: Mapping[str, Any]) -> str:
+    """The status of a run that lacks nothing."""
+    return "part" if "part" in facts else "complete"
+
+
+def _check_all_there(folder: RunFolder, jobs: Sequence[Job], settings: Settings, outcome: Outcome) -> None:
     """A run is complete by what lies on the disk, not by what was written to it."""
+    undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
     for job in jobs:
-        first, end = settings.replications_of(job.replications, job.block)
-        if job.key not in undone and missing_ranges(end, folder.unopened_parts(job.key), first):
+        if job.key not in undone and _lacks(folder, settings, job.cell):
             raise StoreError(
                 f"finished replications of {job.label} were removed while the run went on: 'bandits resume "
                 f"{folder.place}' plays them again"
             )
+
+
+def _lacks(folder: RunFolder, settings: Settings, cell: AnyCell) -> bool:
+    """Whether replications of a cell are missing that a run with these settings plays."""
+    first, end = settings.replications_of(cell.replications, getattr(cell, "block", 1))
+    return bool(missing_ranges(end, folder.unopened_parts(cell.key), first))
 
 
 def _utc() -> str:

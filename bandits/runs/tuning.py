@@ -22,9 +22,9 @@ from ..neural.trial_cells import TrialCell, properties_of
 from ..numerics.arrays import FloatArray
 from ..protocol import Problem
 from ..results.log import load
-from ..scheduler.crew import Crew
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
+from ..scheduler.worker import IdleWorkers
 from ..simulation.specs import Spec, agent, alike, written
 from ..statistics.comparison import LARGER_IS_BETTER
 from ..store.run_folder import RunFolder
@@ -75,7 +75,7 @@ def tune(
         player: The agent that spends them; by default ``agent("sequential_halving")``.
         out: As for `start`. A search for the same trials that is there goes on, also with a larger budget.
         settings: As for `start`.
-        progress: Makes what tells the user meanwhile, once for each stretch.
+        progress: Returns a new progress display; called for each stretch of replications.
         batch: As for `start`.
 
     Raises:
@@ -93,8 +93,8 @@ def tune(
         raise BadParameter(f"a budget of {budget} replications is too small: {player.label} begins with {first}")
     choices, sizes, best = [policy.act(arm=i % n) for i in range(first)], iter(phases), None
     asked, known = [first // n] * n, [0] * n  # replications that the agent wants, and those that it has learnt from
-    with Crew() as crew:
-        settings = replace(settings or Settings(), crew=crew)
+    with IdleWorkers() as workers:
+        settings = replace(settings or Settings(), crew=workers)
         run = _begin(experiment.replace(replications=first // n), out, settings, progress(), batch)
         search = {"metric": metric, "budget": budget, "player": player.as_json()}
         _record(run.place, search)
@@ -114,9 +114,8 @@ def tune(
             choices = [policy.act() for _ in range(min(left, next(sizes, -(-budget // LOOKS))))]
             for _, arm in choices:
                 asked[arm] += 1
-            longer = {
-                one.key: asked[i] for i, one in enumerate(trials) if asked[i] > known[i] and one.key not in failed
-            }
+            more = {trial.key: asked[i] for i, trial in enumerate(trials) if asked[i] > known[i]}
+            longer = {key: total for key, total in more.items() if key not in failed}
             run = extend(run, longer, settings, progress(), batch)
     return Tuned(run, best, _spent(run.place))
 
@@ -162,13 +161,13 @@ class _Goal:
         trials: Their classes say whether more or less of it is better.
 
     Attributes:
-        finite: Of which trials `scores` found a number in every replication.
+        finite: For each trial, whether every replication had a finite value in the last call of `scores`.
     """
 
     def __init__(self, metric: str, trials: Sequence[TrialCell]) -> None:
-        said = [properties_of(trial.trial) for trial in trials]
-        more = LARGER_IS_BETTER.union(*(one["larger_is_better"] for one in said))
-        less = {name for one in said for name in one["smaller_is_better"]}
+        properties = [properties_of(trial.trial) for trial in trials]
+        more = LARGER_IS_BETTER.union(*(declared["larger_is_better"] for declared in properties))
+        less = {name for declared in properties for name in declared["smaller_is_better"]}
         if metric not in more | less:
             raise BadParameter(
                 f"nobody says whether more or less {metric} is better: name it in larger_is_better or "
@@ -180,29 +179,29 @@ class _Goal:
     def scores(self, place: str, asked: Sequence[int]) -> list[FloatArray]:
         """The last value of every replication that was asked for, by trial.
 
-        A trial without some of them has no value above the worst of all, so that each trial that has them is better.
+        A trial that lacks a finite value gets none above the worst of all, so that every other trial is better.
         """
         log = load(place)
-        found = [np.full(n, np.nan) for n in asked]
-        for facts, values in zip(log.trials, found, strict=True):
+        by_trial = [np.full(n, np.nan) for n in asked]
+        for facts, values in zip(log.trials, by_trial, strict=True):
             last = log.last(facts, self._metric) if log.rows(facts).num_rows else {}  # nothing, if all of it failed
             values[:] = [self._sign * last.get(r, math.nan) for r in range(len(values))]
-        finite = np.concatenate([values[np.isfinite(values)] for values in found])
+        finite = np.concatenate([values[np.isfinite(values)] for values in by_trial])
         if not finite.size:
             raise NotLogged(f"{self._metric} is NaN or infinite in all replications of {place}: no trial is the best")
-        self._noise = self._noise or _noise(found) or float(finite.std()) or 1.0
+        self._noise = self._noise or _noise(by_trial) or float(finite.std()) or 1.0
         least = finite.min()
-        self.finite = [bool(np.isfinite(values).all()) for values in found]
+        self.finite = [bool(np.isfinite(values).all()) for values in by_trial]
         return [
             (values if whole else np.where(np.isfinite(values), least, least - self._noise)) / self._noise
-            for values, whole in zip(found, self.finite, strict=True)
+            for values, whole in zip(by_trial, self.finite, strict=True)
         ]
 
 
-def _noise(found: Sequence[FloatArray]) -> float:
+def _noise(by_trial: Sequence[FloatArray]) -> float:
     """By how much the first two replications of a trial differ, in the median: about a standard deviation.
 
     The mean would be that of a trial that diverges.
     """
-    apart = [abs(values[0] - values[1]) for values in found if np.isfinite(values[:2]).all() and len(values) > 1]
-    return float(np.median(apart)) if apart else 0.0
+    pairs = [values[:2] for values in by_trial if len(values) > 1 and np.isfinite(values[:2]).all()]
+    return float(np.median([abs(first - second) for first, second in pairs])) if pairs else 0.0

@@ -9,7 +9,9 @@ that a run of fixed size would have had, to the bit.
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -85,14 +87,13 @@ def start_until_separated(
         rule: When to look and what to claim.
         out: As for `bandits.runs.start`.
         settings: As for `bandits.runs.start`.
-        progress: Makes what tells the user meanwhile, once for each look.
+        progress: Returns a new progress display; called for each look.
         batch: As for `bandits.runs.start`.
 
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
-    _check_pairs(experiment)
-    rule = replace(rule, column=_column(experiment))
+    rule = _fitted(rule, experiment)
     begun = time.monotonic()
     run = start(experiment.replace(replications=rule.first), out, settings, progress(), batch)
     _record(run.place, rule, [])
@@ -125,6 +126,8 @@ def continue_until_separated(
     _, facts, experiment = reopen(place)
     if not isinstance(experiment, Experiment):
         raise RunFolderError(f"{place} is a neural run, which has no rule for when to stop: use 'bandits resume'")
+    if "part" in facts:
+        raise RunFolderError(f"{place} is one part of a run, and cannot know when to stop: 'bandits merge' the parts")
     begun = time.monotonic()
     if known := facts.get("sequential"):
         rule = StoppingRule(**{name: known[name] for name in ("first", "most", "alpha", "margin", "column")})
@@ -136,9 +139,8 @@ def continue_until_separated(
                 )
         rule = rule if most is None else replace(rule, most=most)
     else:
-        _check_pairs(experiment)
         rule = StoppingRule.of(experiment.replications, most, 0.05 if alpha is None else alpha, margin or 0.0)
-        rule = replace(rule, column=_column(experiment))
+        rule = _fitted(rule, experiment)
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
     _record(run.place, rule, known["looks"] if known else [])
     return _go_on(run, rule, settings, progress, batch, begun)
@@ -157,30 +159,20 @@ def _go_on(
         if n in made[:-1]:
             continue
         if n not in made:
+            if not (run.failures or run.interrupted) and n > max(cell.replications for cell in run.cells):
+                run = resume(run.place, settings, progress(), batch, n)
             if run.failures or run.interrupted:
                 break
-            present = max(cell.replications for cell in run.cells)
-            if n > present:
-                run = resume(run.place, settings, progress(), batch, n)
-                if run.failures or run.interrupted:
-                    break
             made = [*made, n]
             _record(run.place, rule, made)
-        pairs, verdicts = _look(run.place, rule, made)
-        speak = progress()
-        speak.say(_line(n, pairs, verdicts))
-        speak.close()
+        pairs, differences = pair_differences(load_regret(run.place), rule.column, made[-1])
+        verdicts = judge(differences, made, rule.alpha, rule.margin)
+        with closing(progress()) as display:
+            display.say(_line(n, pairs, verdicts))
         if all(verdict.state != "open" for verdict in verdicts):
             break
     _record(run.place, rule, made, over=True)
     return replace(run, wall_s=time.monotonic() - begun)
-
-
-def _look(
-    place: str, rule: StoppingRule, looks: Sequence[int]
-) -> tuple[list[tuple[CellFacts, CellFacts]], list[Verdict]]:
-    pairs, differences = pair_differences(load_regret(place), rule.column, looks[-1])
-    return pairs, judge(differences, looks, rule.alpha, rule.margin)
 
 
 def _line(n: int, pairs: Sequence[tuple[CellFacts, CellFacts]], verdicts: Sequence[Verdict]) -> str:
@@ -190,24 +182,24 @@ def _line(n: int, pairs: Sequence[tuple[CellFacts, CellFacts]], verdicts: Sequen
     return f"look at {count(n, 'replication')}: {settled} of {count(len(verdicts), 'pair')} settled{more}"
 
 
-def _check_pairs(experiment: Experiment) -> None:
+def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
+    """The rule with the column to compare: regret, or samples where all agents stop when they have the best arm.
+
+    Raises:
+        BadParameter: The experiment has nothing to compare.
+    """
     if experiment.block > 1:
         raise BadParameter("--until-separated compares single replications: leave out --log summary")
-    groups: dict[str, int] = {}
-    for cell in experiment.cells():
-        if Traits.of(lookup("environment", cell.environment.name).target).regret_unknown:
+    environments = [cell.environment for cell in experiment.cells()]
+    for spec in environments:
+        if Traits.of(lookup("environment", spec.name).target).regret_unknown:
             raise BadParameter(
-                f"--until-separated compares regret, and nobody knows it on {cell.environment.label}: run it without"
+                f"--until-separated compares regret, and nobody knows it on {spec.label}: run it without"
             )
-        groups[cell.environment.full_label] = groups.get(cell.environment.full_label, 0) + 1
-    if max(groups.values()) < 2:
+    if max(Counter(spec.full_label for spec in environments).values()) < 2:
         raise BadParameter("--until-separated compares agents: no environment of this experiment has two of them")
-
-
-def _column(experiment: Experiment) -> str:
-    """Regret; samples where all agents look for the best arm, and stop when they have it."""
-    stop = all(method(lookup("agent", one.name).target, "answer") for one in experiment.agents)
-    return "samples" if stop else "regret"
+    all_stop = all(method(lookup("agent", spec.name).target, "answer") for spec in experiment.agents)
+    return replace(rule, column="samples" if all_stop else "regret")
 
 
 def _record(place: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:

@@ -11,8 +11,7 @@ import numpy as np
 from ..errors import PlayError, RunFolderError
 from ..results.cells import contradictions
 from ..scheduler.apart import Apart
-from ..scheduler.jobs import AnyCell, Job
-from ..scheduler.replay import Replayed
+from ..scheduler.jobs import Job, Replayed
 from ..scheduler.settings import Settings
 from ..store.run_folder import Part, RunFolder
 from ..version import __version__
@@ -69,15 +68,15 @@ def verify(
         sample: Number of replications per cell: the first, the last, and others evenly spaced between them.
         report: Function that is called with the finding for each cell.
         settings: Device for a neural run.
-        moved: New places of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
+        moved: New paths of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
     """
     folder, facts, experiment = reopen(place)
     if moved:
         experiment = experiment.moved(**moved)
     findings = []
     settings = settings or Settings()
-    other = facts["versions"].get("bandits") != __version__
-    known = f"{begun_by(facts)} began the run: what plays there may have changed since then" if other else ""
+    other_version = facts["versions"].get("bandits") != __version__
+    hint = f"{begun_by(facts)} began the run: what plays there may have changed since then" if other_version else ""
     with Apart(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)
@@ -85,53 +84,39 @@ def verify(
         for key, (label, why) in others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])
-        # places are among the parameters
+        # paths that have moved are among the parameters
         misdescribed = contradictions(folder.cells(), plan.table, same_code=plays_on(facts)) if not moved else {}
         for cell in cells:
             unfit = {part.path: f"{part.path} {why}" for part, why in folder.unfit(cell.key)}
             damage = [*misdescribed.get(cell.key, ()), *unfit.values()]
             parts = [part for part in folder.parts(cell.key) if part.path not in unfit]
             if cell.replays or damage:
-                found = _play_again(folder, cell, jobs[cell.key], parts, sample, apart)
-                findings.append(replace(found, damage=damage, why=found.why or (known if found.differing else "")))
+                finding = _play_again(folder, jobs[cell.key], parts, sample, apart)
+                findings.append(replace(finding, damage=damage, why=finding.why or (hint if finding.differing else "")))
                 report(findings[-1])
     return findings
 
 
-def _play_again(
-    folder: RunFolder, cell: AnyCell, job: Job, parts: Sequence[Part], sample: int, apart: Apart
-) -> Finding:
+def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int, apart: Apart) -> Finding:
     """Play a sample of the replications that parts hold, and compare."""
     present = [r for part in parts for r in range(part.first, part.last + 1, job.block)]
-    chosen = _spread(present, sample) if cell.replays else []
+    chosen = _spread(present, sample) if job.cell.replays else []
     differing, tolerance, why = [], 0.0, ""
     for r in chosen:
         part = next(part for part in parts if part.first <= r <= part.last)
-        replayed = _replay(folder, job, part, r, apart)
+        try:
+            replayed = apart(f"playing {job.label} again", job.replay, folder.read_part(part), r)
+        except (PlayError, RunFolderError) as error:
+            replayed = Replayed(False, why=str(error))
         tolerance = max(tolerance, replayed.tolerance)
         if not replayed.same:
             differing.append(r)
             why = replayed.why or why
-    return Finding(
-        cell.key, cell.label, chosen, differing, max(0, cell.replications - len(present) * job.block), tolerance, why
-    )
+    missing = max(0, job.replications - len(present) * job.block)
+    return Finding(job.key, job.label, chosen, differing, missing, tolerance, why)
 
 
-def _replay(folder: RunFolder, job: Job, part: Part, replication: int, apart: Apart) -> Replayed:
-    """Run one replication again and say whether its log is the same."""
-    try:
-        replayed: Replayed = apart(_what(job), job.replay, folder.read_part(part), replication)
-        return replayed
-    except (PlayError, RunFolderError) as error:
-        return Replayed(False, why=str(error))
-
-
-def _spread(values: Sequence[int], count: int) -> list[int]:
-    if len(values) <= count:
-        return list(values)
-    at = np.unique(np.linspace(0, len(values) - 1, count).round().astype(int))
+def _spread(values: Sequence[int], most: int) -> list[int]:
+    """Evenly spaced values, with the first and the last."""
+    at = np.unique(np.linspace(0, len(values) - 1, min(most, len(values))).round().astype(int))
     return [values[i] for i in at]
-
-
-def _what(job: Job) -> str:
-    return f"playing {job.label} again"

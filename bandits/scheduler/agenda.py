@@ -19,29 +19,31 @@ from .tasks import Result, Task
 
 __all__ = ["MAX_ROWS", "Agenda", "cut"]
 
-TASK_SECONDS = 2.0  # aim of a task; Ray's overhead is below 2 % from 0.2 s on
+TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
 MAX_ATTEMPTS = 3  # a task that ends its worker so often is to blame
 PATIENCE_S, PATIENCE = 3600.0, 100.0  # a task may take an hour, or so many times what was predicted
 
+Ranges = list[tuple[int, int]]  # of replications, as (first, count)
+
 
 @dataclass
-class _Work:
+class _Backlog:
     """What is left of a job.
 
     Attributes:
         job: The job.
-        ranges: Replications that were not handed out yet, as (first, count).
+        ranges: Replications that were not handed out yet.
         estimate: What they cost; None until that was measured.
-        out: How many of its tasks were handed out and are not done.
+        running: How many of its tasks were handed out and are not done.
         proven: Whether a task of it has come back.
     """
 
     job: Job
-    ranges: list[tuple[int, int]]
+    ranges: Ranges
     estimate: Estimate | None = None
-    out: int = 0
+    running: int = 0
     proven: bool = False
 
     @property
@@ -54,7 +56,7 @@ class Agenda:
     """The work of a run, handed out task by task.
 
     Args:
-        missing: Jobs, each with the ranges of replications that it lacks, as (first, count).
+        missing: Jobs, each with the ranges of replications that it lacks.
         time_limit: Seconds that a task may take; None for limits that no honest task reaches.
 
     Attributes:
@@ -62,13 +64,11 @@ class Agenda:
         waiting: Keys of the jobs that were given up, because one that they require failed.
     """
 
-    def __init__(
-        self, missing: Iterable[tuple[Job, Iterable[tuple[int, int]]]], time_limit: float | None = None
-    ) -> None:
-        work = [_Work(job, list(ranges)) for job, ranges in missing]
-        self._required = {key for one in work for key in one.job.requires}
-        work.sort(key=lambda one: one.job.key not in self._required)
-        self._work = {one.job.key: one for one in work}
+    def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:
+        backlogs = [_Backlog(job, list(ranges)) for job, ranges in missing]
+        self._required = {key for backlog in backlogs for key in backlog.job.requires}
+        backlogs.sort(key=lambda backlog: backlog.job.key not in self._required)
+        self._backlogs = {backlog.job.key: backlog for backlog in backlogs}
         self._time_limit = time_limit
         self._deaths: Counter[object] = Counter()  # of workers, by the task that they ran
         self._again: list[Task] = []  # to be tried again at once
@@ -80,147 +80,143 @@ class Agenda:
 
     def __bool__(self) -> bool:
         """Whether anything is left to do."""
-        return bool(self._work)
+        return bool(self._backlogs)
 
     @property
     def guessed(self) -> bool:
-        """Whether some job said what it costs without having measured it."""
-        return any(work.estimate is not None and not work.estimate.measured for work in self._work.values())
+        """Whether the estimate of some job is a guess."""
+        return any(backlog.estimate and not backlog.estimate.measured for backlog in self._backlogs.values())
 
     @property
     def seconds(self) -> float:
         """Predicted core seconds of what was not handed out yet.
 
         A job that was not measured will take what the others took on average, to measure (which compiles) and to play.
-        So will those that are far away.
+        So will those beyond the first `NEAR`.
         """
         near = self._near()
-        known = [work.seconds for work in near if work.estimate is not None]
-        unknown = sum(work.estimate is None and bool(work.ranges) for work in near) + len(self._work) - len(near)
+        known = [backlog.seconds for backlog in near if backlog.estimate is not None]
+        far = len(self._backlogs) - len(near)
+        unknown = far + sum(backlog.estimate is None and bool(backlog.ranges) for backlog in near)
         return sum(known) + unknown * (_mean(self._measuring_s) + _mean(known + self._whole_s))
 
     def next(self, workers: int, after: Task | None = None) -> Task | None:
-        """The next task for one of so many workers; None if there is none before others are done.
-
-        Args:
-            workers: How many there are.
-            after: What the worker has just done, if that is known.
-        """
+        """The next task for one of so many workers, whose last task was ``after``; None until others are done."""
         task = self._choose(workers, after)
         if task is not None:
-            self.running[task.place] = task, time.monotonic()
+            self.running[task.key] = task, time.monotonic()
         return task
 
     def _choose(self, workers: int, after: Task | None) -> Task | None:
         if self._again:
             return self._again.pop(0)
-        free = self._free(self._near()) or self._free(self._work.values())
-        others_wait = [work for work in free if work.job.key in self._required]
-        nobody_waits = [work for work in free if work.job.key not in self._required]
+        free = self._free(self._near()) or self._free(self._backlogs.values())
+        others_wait = [backlog for backlog in free if backlog.job.key in self._required]
+        nobody_waits = [backlog for backlog in free if backlog.job.key not in self._required]
         task = self._choose_of(others_wait, workers, after) or self._choose_of(nobody_waits, workers, after)
         if task is None and self._alone and not self.running:
             return self._alone.pop(0)
         return task
 
-    def _near(self) -> list[_Work]:
+    def _near(self) -> list[_Backlog]:
         """The first jobs that are not done."""
-        return list(islice(self._work.values(), NEAR))
+        return list(islice(self._backlogs.values(), NEAR))
 
-    def _free(self, some: Iterable[_Work]) -> list[_Work]:
+    def _free(self, some: Iterable[_Backlog]) -> list[_Backlog]:
         """Those of some jobs that have something to hand out, and need not wait."""
         held = {task.job.key for task in self._alone}
         return [
-            work
-            for work in some
-            if work.ranges and work.job.key not in held and self._work.keys().isdisjoint(work.job.requires)
+            backlog
+            for backlog in some
+            if backlog.ranges and backlog.job.key not in held and self._backlogs.keys().isdisjoint(backlog.job.requires)
         ]
 
-    def _choose_of(self, free: list[_Work], workers: int, after: Task | None) -> Task | None:
-        new = [work for work in free if work.estimate is None and not work.out]
-        whole = [work for work in new if work.job.one_batch and workers > 1]
-        unknown = [work for work in new if not (work.job.one_batch and workers > 1)]
-        ready = [work for work in free if work.estimate is not None]
+    def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
+        new = [backlog for backlog in free if backlog.estimate is None and not backlog.running]
+        whole = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
+        unknown = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
+        ready = [backlog for backlog in free if backlog.estimate is not None]
         measuring = sum(task.measure for task, _ in self.running.values())
         if unknown and (not (ready or whole) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
-            unknown[0].out += 1
+            unknown[0].running += 1
             return Task(unknown[0].job, *unknown[0].ranges[0], measure=True, limit=self._limit(0.0))
         if whole:
             elsewhere = {task.job.family for task, _ in self.running.values() if task is not after}
             same = after.job.family if after else None
-            work = min(whole, key=lambda work: (work.job.family != same, work.job.family in elsewhere))
-            work.out += 1
-            return Task(work.job, *work.ranges.pop(0), limit=self._time_limit)
+            backlog = min(whole, key=lambda backlog: (backlog.job.family != same, backlog.job.family in elsewhere))
+            backlog.running += 1
+            return Task(backlog.job, *backlog.ranges.pop(0), limit=self._time_limit)
         if ready:
             # a job that may yet end or hang its workers gets one of them, as long as there is other work
-            return self._cut_off(min(ready, key=lambda work: work.out > 0 and not work.proven), workers)
+            return self._cut_off(min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers)
         return None
 
-    def _cut_off(self, work: _Work, workers: int) -> Task:
+    def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
         """Take a task off what is left of a job, small enough that no worker is idle for long at the end."""
-        assert work.estimate is not None
+        assert backlog.estimate is not None
         target = min(TASK_SECONDS, max(0.25, self.seconds / (4 * workers))) if workers > 1 else TASK_SECONDS
-        first, count = work.ranges.pop(0)
-        task = next(cut(work.job, first, count, work.estimate, target))
+        first, count = backlog.ranges.pop(0)
+        task = next(cut(backlog.job, first, count, backlog.estimate, target))
         if task.count < count:
-            work.ranges.insert(0, (first + task.count, count - task.count))
-        work.out += 1
-        limit = self._limit(work.estimate.seconds * task.count) if work.estimate.measured else self._time_limit
+            backlog.ranges.insert(0, (first + task.count, count - task.count))
+        backlog.running += 1
+        limit = self._limit(backlog.estimate.seconds * task.count) if backlog.estimate.measured else self._time_limit
         return replace(task, limit=limit)
 
     def _limit(self, seconds: float) -> float:
         return max(PATIENCE_S, PATIENCE * seconds) if self._time_limit is None else self._time_limit
 
     def settle(self, result: Result) -> Result | None:
-        """Learn from a result. Returns what is to be kept or told of it: log rows, or the first failure of a job."""
-        task, since = self.running.pop(result.task.place)
-        work = self._work.get(task.job.key)
-        if work is None:  # the job has failed meanwhile
+        """Learn from a result. Return it if it is to be recorded: log rows, or the first failure of a job."""
+        task, since = self.running.pop(result.task.key)
+        backlog = self._backlogs.get(task.job.key)
+        if backlog is None:  # the job has failed meanwhile
             return result if result.data is not None else None
         if result.died:
             if self._try_again(task):
                 return None
             cause = f"{task.what}: the worker process died {MAX_ATTEMPTS} times: {result.cause}"
             result = replace(result, cause=cause)
-        work.out -= 1
+        backlog.running -= 1
         if result.estimate is not None:
-            work.estimate = result.estimate
+            backlog.estimate = result.estimate
             self._measuring_s.append(time.monotonic() - since)
             return None
         if result.data is None:
             self._give_up(task.job.key)
         else:
-            self._learn(work, result)
+            self._learn(backlog, result)
         return result
 
     def _try_again(self, task: Task) -> bool:
-        self._deaths[task.place] += 1
-        left = MAX_ATTEMPTS - self._deaths[task.place]
+        self._deaths[task.key] += 1
+        left = MAX_ATTEMPTS - self._deaths[task.key]
         if left > 0:
             (self._alone if left == 1 else self._again).append(task)
         return left > 0
 
-    def _learn(self, work: _Work, result: Result) -> None:
+    def _learn(self, backlog: _Backlog, result: Result) -> None:
         """Cut later tasks by what this one took."""
-        work.proven = True
-        if work.estimate is None:
+        backlog.proven = True
+        if backlog.estimate is None:
             self._whole_s.append(result.seconds)
-        elif result.task.count >= work.estimate.least:
+        elif result.task.count >= backlog.estimate.least:
             seconds = max(result.seconds, 1e-9) / result.task.count
-            work.estimate = replace(work.estimate, seconds=seconds, measured=True)
-        if not work.ranges and not work.out:
-            self._forget(work.job.key)
+            backlog.estimate = replace(backlog.estimate, seconds=seconds, measured=True)
+        if not backlog.ranges and not backlog.running:
+            self._forget(backlog.job.key)
 
     def _give_up(self, key: str) -> None:
         """A job has failed: nothing that requires it can run."""
         self._forget(key)
-        for other in [work.job.key for work in self._work.values() if key in work.job.requires]:
-            if other in self._work:
+        for other in [backlog.job.key for backlog in self._backlogs.values() if key in backlog.job.requires]:
+            if other in self._backlogs:
                 self.waiting.append(other)
                 self._give_up(other)
 
     def _forget(self, key: str) -> None:
         """A job is done, or has failed."""
-        del self._work[key]
+        del self._backlogs[key]
         for tasks in (self._again, self._alone):
             tasks[:] = [task for task in tasks if task.job.key != key]
 

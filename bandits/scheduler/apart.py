@@ -1,4 +1,4 @@
-"""Calls that run code from outside the package, which may end or hang its process: a process of their own answers them.
+"""Calls that run code from outside the package, which may end or hang its process: they run in a worker.
 
 Agents are constructed to see whether they can play, and finished replications are played again, before any task is
 cut. Where all code comes with the package, functions are called here.
@@ -10,14 +10,15 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
+from ..errors import PlayError
 from ..plugins.user_code import UserCode, user_code
 from .calls import Call
 from .progress import Progress, SilentProgress
-from .worker import Worker
+from .worker import Worker, WorkerEnded
 
 __all__ = ["Apart"]
 
-PATIENCE_S = 60.0  # after which one is told what takes so long
+PATIENCE_S = 60.0  # after which the user reads what takes so long
 
 
 class Apart:
@@ -62,12 +63,15 @@ class Apart:
             return function(*arguments)
         if self._worker is None or not self._worker.alive:
             self._worker = Worker(self._code)
-        self._worker.begin(Call(what, function, arguments, self._limit))
+        self._worker.send(Call(what, function, arguments, self._limit))
         if not self._worker.connection.poll(PATIENCE_S):
             self._progress.say(f"{what}: this takes a while; Ctrl-C ends it")
-        answer = self._worker.answer()
-        for said in answer.warnings:
-            warnings.warn(said, stacklevel=3)
-        if answer.error is not None:
-            raise answer.error
-        return answer.value
+        try:
+            value, error, messages = self._worker.receive()
+        except WorkerEnded as end:
+            raise PlayError(str(end) if end.timed_out else f"{what}: the worker process died: {end}") from None
+        for message in messages:
+            warnings.warn(message, stacklevel=3)
+        if error is not None:
+            raise error
+        return value

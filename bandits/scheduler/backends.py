@@ -1,4 +1,4 @@
-"""Where tasks run: in this process, in processes of their own on this machine, or on Ray.
+"""Where tasks run: in this process, in a pool of processes on this machine, or on Ray.
 
 Each backend asks for tasks, keeps a bounded number in flight, and yields their results in any order. A result is
 encoded log rows or a failure in words; no exception object crosses a process border.
@@ -6,96 +6,121 @@ encoded log rows or a failure in words; no exception object crosses a process bo
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext
+from collections.abc import Callable, Generator, Sequence
+from contextlib import closing, nullcontext
+from dataclasses import replace
 from multiprocessing.connection import wait
-from typing import Protocol
 
-from ..plugins.user_code import NOTHING, UserCode
-from .crew import Crew
+from ..plugins.user_code import UserCode, user_code
+from ..text.wording import duration
+from .agenda import Agenda
+from .gpus import slots_of
+from .ray_address import NoRayHere
 from .ray_backend import RayBackend
-from .tasks import Result, Task, execute
-from .worker import Worker
+from .settings import Settings
+from .tasks import Result, Task
+from .worker import IdleWorkers, Worker, WorkerEnded
 
-__all__ = ["Backend", "PoolBackend", "RayBackend", "Result", "SerialBackend", "Task", "execute"]
+__all__ = ["RayBackend", "Task", "choose_backend", "run_tasks"]
 
-NextTask = Callable[..., Task | None]
-
-
-class Backend(Protocol):
-    """Runs tasks somewhere."""
-
-    name: str
-
-    def run(self, next_task: NextTask) -> Iterator[Result]:
-        """Run tasks and yield their results, until there is neither a next task nor one that runs.
-
-        Args:
-            next_task: The next task; None if there is none for the moment. It may be told what the worker did last.
-        """
+POOL_SECONDS = 6.0  # predicted core seconds from which starting a pool pays
 
 
-class SerialBackend:
-    """Runs tasks one after another in this process."""
-
-    name = "serial"
-
-    def run(self, next_task: NextTask) -> Iterator[Result]:
-        """Run every task and yield its result."""
-        while (task := next_task()) is not None:
-            yield execute(task)
+def choose_backend(settings: Settings, seconds: float, isolated: bool = False) -> str:
+    """The name of the backend for so many core seconds of work, which must not run in this process if ``isolated``."""
+    if settings.backend != "auto":
+        return settings.backend
+    if settings.ray_address is not None:
+        return "ray"
+    return "pool" if isolated or (settings.worker_count > 1 and seconds > POOL_SECONDS) else "serial"
 
 
-class PoolBackend:
-    """Runs tasks in processes of their own on this machine; one that dies is replaced.
+def run_tasks(
+    agenda: Agenda, settings: Settings, gpu_share: float, isolated: bool, say: Callable[[str], None]
+) -> Generator[tuple[str, Result]]:
+    """Run the agenda, and yield each result with the name of its backend. The caller settles it with the agenda.
+
+    What begins in this process goes on in a pool once that pays for what is left.
 
     Args:
-        workers: Number of processes; each is started when there is a task for it.
-        code: What each worker must know beyond the package.
-        gpus: ``CUDA_VISIBLE_DEVICES`` of each worker; nothing where jobs need no GPU.
-        name: What it is called: "serial" where one process plays apart from this one.
-        crew: Where workers come from, and go; None to end them.
+        agenda: The work.
+        settings: What was asked for.
+        gpu_share: Share of a GPU that a task takes: on this machine there is at most one process for each share.
+        isolated: Whether to run nothing in this process; "serial" then uses one worker.
+        say: Gets the lines that a user should read meanwhile.
     """
+    gpus: Sequence[str | None] = slots_of(gpu_share) or [None] * settings.worker_count
+    if settings.ray_address is None:
+        settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
 
-    def __init__(
-        self,
-        workers: int,
-        code: UserCode = NOTHING,
-        gpus: Sequence[str] = (),
-        name: str = "pool",
-        crew: Crew | None = None,
-    ) -> None:
-        self.name, self._code, self._crew = name, code, crew
-        self._places = [gpus[i % len(gpus)] if gpus else None for i in range(workers)]
+    def next_task(after: Task | None = None) -> Task | None:
+        if name == "serial" and choose_backend(settings, agenda.seconds, isolated) != "serial":
+            return None
+        return agenda.next(workers, after)
 
-    def run(self, next_task: NextTask) -> Iterator[Result]:
-        """Run tasks and yield their results."""
-        with Crew() if self._crew is None else nullcontext(self._crew) as crew:
-            yield from self._run(next_task, crew)
+    while agenda:
+        name = choose_backend(settings, agenda.seconds, isolated)
+        workers = 1 if name == "serial" else settings.worker_count
+        if name != "serial":
+            predicted = "" if agenda.guessed or not agenda.seconds else f", about {duration(agenda.seconds / workers)}"
+            say(f"{name} backend{predicted}")
+        if name == "ray":
+            results = RayBackend(workers, settings.ray_address, user_code(), say).run(next_task)
+        elif name == "pool" or isolated:
+            results = _in_pool(next_task, list(gpus[:workers]), user_code(), settings.crew)
+        else:
+            results = (task.execute() for task in iter(next_task, None))
+        try:
+            with closing(results):
+                yield from ((name, result) for result in results)
+        except NoRayHere as error:
+            say(f"{error}: a pool of processes takes its place")
+            settings = replace(settings, backend="pool")
 
-    def _run(self, next_task: NextTask, crew: Crew) -> Iterator[Result]:
-        places, workers = list(self._places), list[Worker]()
+
+def _in_pool(
+    next_task: Callable[..., Task | None], vacant: list[str | None], code: UserCode, kept: IdleWorkers | None
+) -> Generator[Result]:
+    """Run tasks in worker processes. Each starts when there is a task for it, and one that dies is replaced.
+
+    Args:
+        next_task: The next task, or None if there is none for the moment. It may get the worker's last task.
+        vacant: ``CUDA_VISIBLE_DEVICES`` of each worker that may start; None where it needs no GPU.
+        code: What each worker must know beyond the package.
+        kept: Where workers come from and go to; None to start and end them here.
+    """
+    workers: list[Worker] = []
+    with IdleWorkers() if kept is None else nullcontext(kept) as reserve:
         try:
             while True:
-                idle = [worker for worker in workers if not worker.busy]
-                while (idle or places) and (task := next_task()) is not None:
+                idle = [worker for worker in workers if worker.work is None]
+                while (idle or vacant) and (task := next_task()) is not None:
                     if not idle:
-                        gpu = places.pop(0)
-                        idle = [crew.take(self._code, gpu) or Worker(self._code, gpu)]
+                        idle = [reserve.take(code, vacant.pop(0))]
                         workers += idle
-                    idle.pop().begin(task)
-                running = {worker.connection: worker for worker in workers if worker.busy}
-                if not running:
+                    idle.pop().send(task)
+                busy = {worker.connection: worker for worker in workers if worker.work is not None}
+                if not busy:
                     return
-                for connection in wait(list(running)):
-                    worker = running[connection]
-                    result = worker.result()
+                for connection in wait(list(busy)):
+                    worker = busy[connection]
+                    result = _result_of(worker)
                     if not worker.alive:
                         workers.remove(worker)
-                        places.append(worker.gpu)
+                        vacant.append(worker.gpu)
                     elif result.data is not None and (task := next_task(result.task)) is not None:
-                        worker.begin(task)  # it goes on while the result is written
+                        worker.send(task)  # it goes on while the result is written
                     yield result
         finally:
             for worker in workers:
-                crew.keep(worker)
+                reserve.keep(worker)
+
+
+def _result_of(worker: Worker) -> Result:
+    """What became of a worker's task, which may have ended the process."""
+    task = worker.work
+    try:
+        result: Result = worker.receive()
+    except WorkerEnded as end:
+        return Result(task, None, cause=str(end), details=end.traceback or None, died=not end.timed_out)
+    return replace(result, task=task)  # the agenda's own object, not the copy that came back

@@ -10,17 +10,24 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from multiprocessing import forkserver, resource_tracker, util
 from typing import Any
 
-__all__ = ["PRELOADED", "held_back", "prepare_processes", "start_process", "stop_workers_here"]
+__all__ = [
+    "PRELOADED",
+    "held_back",
+    "prepare_processes",
+    "start_process",
+    "stop_workers_here",
+    "terminate_as_interrupt",
+]
 
 PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
 
 
 def prepare_processes(modules: Collection[str]) -> None:
-    """Begin to import what processes will need that start soon; of no use once there was one."""
+    """Begin to import what processes will need that start soon; this has no effect after the first process."""
     if modules and sys.platform != "win32":
         _context(*modules)
 
@@ -39,17 +46,17 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     main = sys.modules["__main__"]
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
-    context = _context()
+    context, environment = _context(), _one_thread() | os.environ | environment
     ours, theirs = context.Pipe()
-    process = context.Process(target=_begin, args=(_threads() | os.environ | environment, target, theirs, arguments))
-    with held_back(signal.SIGINT, signal.SIGTERM):  # a process that is told half of what it needs complains
+    process = context.Process(target=_begin, args=(environment, target, theirs, arguments))
+    with held_back(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
         process.start()
     theirs.close()
     return process, ours
 
 
 def stop_workers_here() -> None:
-    """Called by what starts processes: no process that they start may come here.
+    """End a worker that is about to start a run of its own.
 
     A worker first runs the script that started it, but for what stands under ``if __name__ == "__main__":``. Without
     that line it comes here, and ends; the process that waits for it says why.
@@ -72,8 +79,8 @@ def _begin(
     target(connection, *arguments)
 
 
-def _threads() -> dict[str, str]:
-    """One thread for each process, unless somebody has said otherwise: there is a process for each core."""
+def _one_thread() -> dict[str, str]:
+    """One thread for each process, unless the user has set another number: there is a process for each core."""
     return {"OMP_NUM_THREADS": os.environ.get("OMP_NUM_THREADS", "1")}
 
 
@@ -90,11 +97,12 @@ def _start_server() -> None:
     """Start what processes are forked from, unless it runs, and the process that Python starts beside it.
 
     Both find modules where this process does. By default they would look into the working directory first, and run
-    what somebody has called ``numpy.py`` there. Nor do they hear Ctrl-C, which they would answer with a traceback.
+    what somebody has called ``numpy.py`` there. Both ignore Ctrl-C, at which they would print a traceback.
     """
     quiet = "ignore:resource_tracker"  # libraries take locks, and a worker that is ended gives none back
     warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), quiet]))
-    wanted = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings} | _threads()
+    wanted = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings}
+    wanted |= _one_thread()
     before = {name: os.environ.get(name) for name in wanted}
     os.environ.update(wanted)
     _shorten_names_of_sockets()
@@ -120,22 +128,38 @@ def _shorten_names_of_sockets() -> None:
             tempfile.tempdir = before
 
 
+def terminate_as_interrupt() -> AbstractContextManager[None]:
+    """Treat a termination signal like Ctrl-C, so that a job manager's stop leaves a run that can be resumed."""
+    return _handled_by(signal.default_int_handler, signal.SIGTERM)
+
+
 @contextmanager
 def held_back(*signals: signal.Signals) -> Iterator[None]:
     """Let signals wait until the end; a process that is started meanwhile never gets them.
 
     Blocking them is not enough: another thread takes them, and Python tells the main one.
     """
-    came: list[int] = []
-    here = signals if threading.current_thread() is threading.main_thread() else ()
-    before = {one: signal.signal(one, lambda number, frame: came.append(number)) for one in here}
-    mask = None if sys.platform == "win32" else signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+    pending: list[int] = []
+    try:
+        with _handled_by(lambda number, frame: pending.append(number), *signals):
+            mask = None if sys.platform == "win32" else signal.pthread_sigmask(signal.SIG_BLOCK, signals)
+            try:
+                yield
+            finally:
+                if mask is not None:
+                    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+    finally:
+        for number in pending:
+            signal.raise_signal(number)
+
+
+@contextmanager
+def _handled_by(handler: Callable[[int, Any], object], *signals: signal.Signals) -> Iterator[None]:
+    """Give signals another handler for a while; only the main thread can."""
+    in_main_thread = threading.current_thread() is threading.main_thread()
+    before = {number: signal.signal(number, handler) for number in signals if in_main_thread}
     try:
         yield
     finally:
-        if mask is not None:
-            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-        for one, handler in before.items():
-            signal.signal(one, signal.SIG_DFL if handler is None else handler)
-        for number in came:
-            signal.raise_signal(number)
+        for number, former in before.items():
+            signal.signal(number, signal.SIG_DFL if former is None else former)  # None: it was not of Python

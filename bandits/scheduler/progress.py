@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
+from dataclasses import dataclass
 from typing import Any, Protocol, TextIO
 
 from ..text import wording
@@ -13,7 +14,7 @@ __all__ = ["PlainProgress", "Progress", "RichProgress", "bars_on_terminal", "mak
 
 
 class Progress(Protocol):
-    """Told by the scheduler what happens."""
+    """Receives the events of a run."""
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """A job exists, with so many replications, so many of them finished before."""
@@ -34,10 +35,31 @@ class Progress(Protocol):
 class SilentProgress:
     """Says nothing."""
 
-    def add(self, *told: Any) -> None:
+    def add(self, *event: Any) -> None:
         """Say nothing."""
 
     say = advance = fail = close = add
+
+
+@dataclass
+class _Tally:
+    """Replications of a cell: how many it has and how many are done; ``played`` of them in this run, in ``seconds``."""
+
+    label: str
+    total: int
+    done: int
+    played: int = 0
+    seconds: float = 0.0
+
+    def add(self, count: int, seconds: float) -> None:
+        self.done += count
+        self.played += count
+        self.seconds += seconds
+
+    def rate(self, horizon: int | None) -> str:
+        if horizon is None:
+            return f"{self.seconds / max(self.played, 1):.3g} s per replication"
+        return f"{self.played * horizon / max(self.seconds, 1e-9) / 1e6:.3g} M rounds/s"
 
 
 class PlainProgress:
@@ -51,15 +73,15 @@ class PlainProgress:
 
     def __init__(self, stream: TextIO, horizon: int | None, pause: float = 10.0) -> None:
         self._stream, self._horizon, self._pause = stream, horizon, pause
-        self._cells: dict[str, list[Any]] = {}  # label, total, done, seconds, replications of this run
+        self._cells: dict[str, _Tally] = {}
         self._finished = 0
         self._before = 0.0  # cells finished before, in fractions
         self._last = self._start = time.monotonic()
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Remember a cell."""
-        self._cells[key] = [label, total, done, 0.0, 0]
-        self._before += done / total
+        self._cells[key] = _Tally(label, total, done)
+        self._before += done / total if total else 1.0  # a part of a small run may have nothing to play
         self._finished += done >= total
 
     def say(self, text: str) -> None:
@@ -69,17 +91,15 @@ class PlainProgress:
     def advance(self, key: str, count: int, seconds: float) -> None:
         """Write a line if the cell is finished, or if nothing was said for a while."""
         cell = self._cells[key]
-        cell[2] += count
-        cell[3] += seconds
-        cell[4] += count
-        label, total, done, spent, played = cell
-        rate = _rate(played, spent, self._horizon) + (" per core" if self._horizon else "")
-        if done >= total:
+        cell.add(count, seconds)
+        rate = cell.rate(self._horizon) + (" per core" if self._horizon else "")
+        if cell.done >= cell.total:
             self._finished += 1
-            self.say(f"[{self._finished}/{len(self._cells)}] {label}: {wording.count(total, 'replication')}, {rate}")
+            replications = wording.count(cell.total, "replication")
+            self.say(f"[{self._finished}/{len(self._cells)}] {cell.label}: {replications}, {rate}")
             self._last = time.monotonic()
         elif time.monotonic() - self._last > self._pause:
-            self.say(f"  {label}: {done}/{total} replications, {rate}, {self._remaining()}")
+            self.say(f"  {cell.label}: {cell.done}/{cell.total} replications, {rate}, {self._remaining()}")
             self._last = time.monotonic()
 
     def fail(self, key: str, text: str) -> None:
@@ -90,7 +110,7 @@ class PlainProgress:
         """Nothing to tidy up."""
 
     def _remaining(self) -> str:
-        done = sum(cell[2] / cell[1] for cell in self._cells.values())
+        done = sum(cell.done / cell.total if cell.total else 1.0 for cell in self._cells.values())
         left = (time.monotonic() - self._start) * (len(self._cells) - done) / max(done - self._before, 1e-9)
         return f"about {wording.duration(left)} left"
 
@@ -128,14 +148,15 @@ class RichProgress:
             console=console,
         )
         self._ids: dict[str, Any] = {}
-        self._spent: dict[str, tuple[float, int]] = {}
+        self._cells: dict[str, _Tally] = {}
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Add a bar."""
         self._bars.start()
         visible = len(self._ids) < self.MOST_BARS and done < total
-        told = wording.one_line(label)
-        self._ids[key] = self._bars.add_task(told, total=total, completed=done, rate="", visible=visible)
+        self._cells[key] = _Tally(label, total, done)
+        label = wording.one_line(label)
+        self._ids[key] = self._bars.add_task(label, total=total, completed=done, rate="", visible=visible)
 
     def say(self, text: str) -> None:
         """Write one line above the bars."""
@@ -143,10 +164,8 @@ class RichProgress:
 
     def advance(self, key: str, count: int, seconds: float) -> None:
         """Move a bar."""
-        spent, played = self._spent.get(key, (0.0, 0))
-        self._spent[key] = spent, played = spent + seconds, played + count
-        rate = _rate(played, spent, self._horizon)
-        self._bars.update(self._ids[key], advance=count, rate=rate, visible=True)
+        self._cells[key].add(count, seconds)
+        self._bars.update(self._ids[key], advance=count, rate=self._cells[key].rate(self._horizon), visible=True)
         shown = [task for task in self._bars.tasks if task.visible]
         if len(shown) > self.MOST_BARS:
             finished = next((task for task in shown if task.finished), None)
@@ -161,12 +180,6 @@ class RichProgress:
     def close(self) -> None:
         """Leave the bars as they are."""
         self._bars.stop()
-
-
-def _rate(played: int, spent: float, horizon: int | None) -> str:
-    if horizon is None:
-        return f"{spent / max(played, 1):.3g} s per replication"
-    return f"{played * horizon / max(spent, 1e-9) / 1e6:.3g} M rounds/s"
 
 
 def make_progress(horizon: int | None, *, quiet: bool = False) -> Progress:

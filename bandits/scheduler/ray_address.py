@@ -1,4 +1,4 @@
-"""Whether Ray is installed, and a cluster answers at an address and knows us: Ray itself would try for long."""
+"""Whether Ray is installed, and a cluster listens at an address and accepts us: Ray would try for minutes."""
 
 from __future__ import annotations
 
@@ -10,38 +10,67 @@ from pathlib import Path
 
 from ..errors import UsageError
 
-__all__ = ["answers", "latest", "need_ray", "reach_ray", "show_token"]
+__all__ = ["NoRayHere", "auto_address", "check_address", "need_ray", "use_token", "why_unreachable"]
 
 _TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps it
+_START_ONE = "start one with 'ray start --head', or give HOST:PORT"
+
+
+class NoRayHere(UsageError):
+    """No Ray can be started on this machine."""
 
 
 def need_ray() -> None:
-    """Make sure that Ray is installed.
-
-    Raises:
-        UsageError: It is not.
-    """
+    """Raise `NoRayHere` unless Ray is installed."""
     if importlib.util.find_spec("ray") is None:
-        raise UsageError("Ray is not installed: 'pip install ray' (there is none for Intel Macs)")
+        raise NoRayHere("Ray is not installed: 'pip install ray' (there is none for Intel Macs)")
 
 
-def reach_ray(address: str) -> None:
-    """Make sure that something listens at the address.
-
-    ``auto`` is what Ray takes it for: ``RAY_ADDRESS``, or else the cluster that ``ray start`` began on this machine,
-    which may be long gone.
-
-    Raises:
-        UsageError: Nothing listens there, or there is no cluster, or no Ray.
-    """
+def check_address(address: str) -> None:
+    """Raise a `UsageError` unless Ray is installed and something listens at the address, which may be ``auto``."""
     need_ray()
     if address != "auto":
-        _connect(address, "", "expected HOST:PORT as 'ray start --head' prints it")
-    elif found := latest():
-        _connect(found, " (which is what 'auto' means here)", "start one with 'ray start --head', or give HOST:PORT")
+        target, remark, remedy = address, "", "expected HOST:PORT as 'ray start --head' prints it"
+    else:
+        target, remark, remedy = auto_address(), " (which is what 'auto' means here)", _START_ONE
+    if target != "auto" and (why := why_unreachable(target)):
+        raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({why}): {remedy}")
 
 
-def show_token(address: str) -> None:
+def why_unreachable(address: str) -> str | None:
+    """Why no connection to HOST:PORT can be made; None if something listens there."""
+    host, _, port = address.removeprefix("ray://").rpartition(":")
+    try:
+        socket.create_connection((host.strip("[]"), int(port)), timeout=5).close()
+    except (OSError, ValueError) as error:
+        return str(error)
+    return None
+
+
+def auto_address() -> str:
+    """What Ray takes ``auto`` for: ``RAY_ADDRESS``, or the cluster that ``ray start`` began here, which may be gone.
+
+    It stays "auto" where this version of Ray does not tell.
+
+    Raises:
+        UsageError: No cluster runs here, and ``RAY_ADDRESS`` names none.
+    """
+    if address := os.environ.get("RAY_ADDRESS"):
+        return address
+    os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")
+    try:
+        from ray._private.services import canonicalize_bootstrap_address_or_die
+
+        return str(canonicalize_bootstrap_address_or_die("auto"))
+    except ImportError:  # a private name of Ray's, which may go
+        return "auto"
+    except (ConnectionError, ValueError) as error:
+        raise UsageError(
+            f"--ray-address auto: no Ray cluster runs on this machine, and RAY_ADDRESS names none: {_START_ONE}"
+        ) from error
+
+
+def use_token(address: str) -> None:
     """Use the token of this machine with a cluster that asks for one, and with no other.
 
     A process that uses a token expects one of each node that fetches data from it: on a cluster without tokens, all
@@ -69,47 +98,3 @@ def _refuses(address: str) -> bool:
     except Exception as error:  # any other will come up again when we connect
         return "InvalidAuthToken" in str(error)
     return False
-
-
-def answers(address: str) -> bool:
-    """Whether something listens at HOST:PORT."""
-    try:
-        _knock(address)
-    except (OSError, ValueError):
-        return False
-    return True
-
-
-def _knock(address: str) -> None:
-    host, _, port = address.removeprefix("ray://").rpartition(":")
-    socket.create_connection((host.strip("[]"), int(port)), timeout=5).close()
-
-
-def _connect(address: str, remark: str, remedy: str) -> None:
-    try:
-        _knock(address)
-    except (OSError, ValueError) as error:
-        raise UsageError(f"no Ray cluster answers at '{address}'{remark} ({error}): {remedy}") from error
-
-
-def latest() -> str | None:
-    """The address that Ray takes ``auto`` for; None where this Ray does not tell.
-
-    Raises:
-        UsageError: No cluster runs here, and ``RAY_ADDRESS`` names none.
-    """
-    if given := os.environ.get("RAY_ADDRESS"):
-        return given
-    os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")
-    try:
-        from ray._private.services import canonicalize_bootstrap_address_or_die as found
-    except ImportError:  # a name of Ray's own, which may go
-        return None
-    try:
-        address: str = found("auto")
-    except (ConnectionError, ValueError) as error:
-        raise UsageError(
-            "--ray-address auto: no Ray cluster runs on this machine, and RAY_ADDRESS names none: start one with "
-            "'ray start --head', or give HOST:PORT"
-        ) from error
-    return address

@@ -1,7 +1,7 @@
 """Tasks on Ray: on this machine, or on a cluster whose nodes have bandits installed.
 
-A process of its own speaks to Ray, for Ray ends the process that uses it when it loses its server. Tasks and results go
-through a pipe.
+A process of its own, the relay, connects to Ray, for Ray ends the process that uses it when it loses its server. Tasks
+and results go through a pipe.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
@@ -24,11 +24,11 @@ from ..errors import BackendLost, UsageError
 from ..plugins.user_code import NOTHING, UserCode
 from ..version import __version__
 from .processes import start_process
-from .ray_address import answers, latest, need_ray, show_token
+from .ray_address import NoRayHere, auto_address, need_ray, use_token, why_unreachable
 from .tasks import Result, Task
 from .worker import execute_in_time
 
-__all__ = ["NoRayHere", "RayBackend"]
+__all__ = ["RayBackend"]
 
 _ENVIRONMENT = {
     "RAY_ENABLE_AUTO_CONNECT": "0",  # where a cluster has died, Ray would start another on this machine
@@ -36,17 +36,13 @@ _ENVIRONMENT = {
     "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0",
     "RAY_DEDUP_LOGS_SKIP_REGEX": ".",  # remarks on dead workers, which Ray prints among our results
 }
-_HERE = {
+_LOCAL_ENVIRONMENT = {
     "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # listen to this machine alone, as Ray does on those systems
     "RAY_gcs_rpc_server_reconnect_timeout_s": "5",  # nobody will start its server again
     "RAY_worker_niceness": "0",  # by default its workers give way to all others, with 15
 }
 _DEAD = "Ray has died, and with it what was running"
 _PULSE_S, _PATIENCE_S = 5.0, 30.0  # how often to look whether a silent cluster is there, and how long it may be away
-
-
-class NoRayHere(UsageError):
-    """No Ray can be started on this machine."""
 
 
 class RayBackend:
@@ -57,10 +53,8 @@ class RayBackend:
         address: Address of a running cluster. None is the one that this process uses already, or else a Ray that is
             started for the run, out of reach of other machines.
         code: What each worker must know beyond the package.
-        say: Told what a user should know meanwhile.
+        say: Gets the lines that a user should read meanwhile.
     """
-
-    name = "ray"
 
     def __init__(
         self,
@@ -71,7 +65,7 @@ class RayBackend:
     ) -> None:
         self._workers, self._address, self._code, self._say = workers, address, code, say
 
-    def run(self, next_task: Callable[[], Task | None]) -> Iterator[Result]:
+    def run(self, next_task: Callable[[], Task | None]) -> Generator[Result]:
         """Run tasks and yield their results.
 
         Raises:
@@ -79,34 +73,32 @@ class RayBackend:
             UsageError: Ray cannot be reached, or lacks what a task needs.
             BackendLost: Ray has died.
         """
-        try:
-            need_ray()
-        except UsageError as error:
-            raise NoRayHere(str(error)) from error
+        need_ray()
         address = self._address or _in_use()
-        listens = latest() if address == "auto" else address
-        environment = _ENVIRONMENT | ({} if address else _HERE) | os.environ
-        process, connection = start_process(_speak, listens or address, self._workers, self._code, **environment)
-        most = running = 0
+        if address == "auto":
+            address = auto_address()
+        environment = _ENVIRONMENT | ({} if address else _LOCAL_ENVIRONMENT) | os.environ
+        process, connection = start_process(_relay, address, self._workers, self._code, **environment)
+        capacity = running = 0
         try:
             while True:
-                said = _hear(connection, listens)
-                if isinstance(said, str):
-                    self._say(said)
-                elif isinstance(said, int):
-                    most = said
+                message = _receive(connection, address)
+                if isinstance(message, str):
+                    self._say(message)
+                elif isinstance(message, int):
+                    capacity = message
                 else:
                     running -= 1
-                    yield said
-                while running < most and (task := next_task()) is not None:
-                    with suppress(OSError):  # it is dead, as we shall hear
+                    yield message
+                while running < capacity and (task := next_task()) is not None:
+                    with suppress(OSError):  # it is dead, as `_receive` will find
                         connection.send(task)
                     running += 1
                 if not running:
                     return
         except BackendLost as error:
             process.kill()  # it would try for long to say goodbye
-            if address is None and not most:
+            if address is None and not capacity:
                 raise NoRayHere("Ray ended while it started") from error
             raise
         finally:
@@ -121,36 +113,36 @@ def _in_use() -> str | None:
     return str(ray.get_runtime_context().gcs_address) if ray is not None and ray.is_initialized() else None
 
 
-def _hear(connection: Any, listens: str | None) -> Result | int | str:
-    """What the other process says: a result, how many tasks Ray can take at once, or a line for the user.
+def _receive(connection: Any, address: str | None) -> Result | int | str:
+    """The next message of the relay: a result, how many tasks Ray can take at once, or a line for the user.
 
     An error that it sends is raised. It may try for long to reach a cluster that has gone, so we look for ourselves
-    whether something ``listens`` there.
+    whether something listens at its address.
     """
     seen = time.monotonic()
     while not connection.poll(_PULSE_S):
-        if listens is None or answers(listens):
+        if address is None or address == "auto" or not why_unreachable(address):
             seen = time.monotonic()
         elif time.monotonic() - seen > _PATIENCE_S:
             raise BackendLost(_DEAD)
     try:
-        said: Result | int | str | Exception = connection.recv()
+        message: Result | int | str | Exception = connection.recv()
     except (EOFError, OSError) as error:
         raise BackendLost(_DEAD) from error
-    if isinstance(said, Exception):
-        raise said
-    return said
+    if isinstance(message, Exception):
+        raise message
+    return message
 
 
-def _speak(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
+def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
     """Hand tasks to Ray, and results back: first of all how many tasks it can take at once."""
     ray, lock = import_module("ray"), threading.Lock()
 
-    def send(said: object) -> None:
+    def send(message: object) -> None:
         with lock, suppress(OSError):  # the driver may be gone
-            connection.send(said)
+            connection.send(message)
 
-    def tell(task: Task, since: float, done: Any) -> None:
+    def send_result(task: Task, since: float, done: Any) -> None:
         send(_result(ray, done, task, since))
 
     os.chdir(next(iter(_homes[1:]), os.sep))  # Ray looks for modules in this folder, which may be a run from anybody
@@ -160,22 +152,24 @@ def _speak(connection: Any, address: str | None, workers: int, code: UserCode) -
         # A worker lives on after its task, so that it loads models once. It is not used for other code of a user, of
         # which it would have modules already: each such code has workers of its own.
         own = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
-        lasting, passing = (ray.remote(max_retries=0, max_calls=n, runtime_env=own)(execute_alike) for n in (0, 1))
-        known, told = ray.put(code), set[float]()
-        there, looked = ray.cluster_resources(), time.monotonic()
-        send(_at_once(there, workers))
+        remote = partial(ray.remote, max_retries=0, runtime_env=own)
+        in_kept_worker, in_new_worker = remote(max_calls=0)(execute_on_node), remote(max_calls=1)(execute_on_node)
+        shared_code, too_large = ray.put(code), set[float]()
+        resources, looked = ray.cluster_resources(), time.monotonic()
+        send(_capacity(resources, workers))
         while True:
             task, since = connection.recv(), time.monotonic()
             if since - looked > _PULSE_S:  # a cluster may grow
-                there, looked = ray.cluster_resources(), since
-                send(_at_once(there, workers))
-            gpus, has = task.job.gpus, there.get("GPU", 0.0)
-            if gpus > has and gpus not in told:
-                told.add(gpus)
-                send(_lacks(task, address is not None))
-            remote = lasting if gpus == 0 or has == 1 else passing  # Ray may move a worker, and CUDA stays on its first
-            reference = remote.options(num_cpus=1.0, num_gpus=gpus).remote(task, known, __version__)
-            reference.future().add_done_callback(partial(tell, task, since))
+                resources, looked = ray.cluster_resources(), since
+                send(_capacity(resources, workers))
+            gpus, has = task.job.gpus, resources.get("GPU", 0.0)
+            if gpus > has and gpus not in too_large:
+                too_large.add(gpus)
+                send(_too_few_gpus(task, address is not None))
+            # Ray may give a worker another GPU, and CUDA stays on its first
+            function = in_kept_worker if gpus == 0 or has == 1 else in_new_worker
+            reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(task, shared_code, __version__)
+            reference.future().add_done_callback(partial(send_result, task, since))
     except UsageError as error:
         send(error)
     except (EOFError, OSError):  # the driver has what it wanted, or is gone
@@ -184,13 +178,12 @@ def _speak(connection: Any, address: str | None, workers: int, code: UserCode) -
         ray.shutdown()
 
 
-def execute_alike(task: Task, code: UserCode, version: str) -> Result | BackendLost:
+def execute_on_node(task: Task, code: UserCode, version: str) -> Result | BackendLost:
     """Run a task on a machine of the cluster, if it has the version of the driver: another may play differently."""
     if version != __version__:
         here = f"{socket.gethostname()} has bandits {__version__}"
         return BackendLost(f"{here}, the machine that started the run {version}: install the same on both")
-    result = execute_in_time(task, code)
-    assert isinstance(result, Result)
+    result: Result = execute_in_time(task, code)
     return result
 
 
@@ -198,7 +191,7 @@ def _start(ray: Any, address: str | None, workers: int) -> None:
     quietly = {"log_to_driver": False, "logging_level": "ERROR"}
     try:
         if address is not None:
-            show_token(address)
+            use_token(address)
             ray.init(address=address, **quietly)
         else:
             size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
@@ -211,12 +204,12 @@ def _start(ray: Any, address: str | None, workers: int) -> None:
         raise UsageError(f"cannot join the Ray cluster at {address} ({why}): {where}") from error
 
 
-def _at_once(there: Mapping[str, float], workers: int) -> int:
+def _capacity(resources: Mapping[str, float], workers: int) -> int:
     """How many tasks Ray can have at once: as many wait as run."""
-    return 2 * max(workers, int(there.get("CPU", 1)))
+    return 2 * max(workers, int(resources.get("CPU", 1)))
 
 
-def _lacks(task: Task, may_grow: bool) -> str:
+def _too_few_gpus(task: Task, may_grow: bool) -> str:
     """What to say of a task that needs more GPUs than Ray has.
 
     Raises:
@@ -235,10 +228,10 @@ def _result(ray: Any, done: Any, task: Task, since: float) -> Result | BackendLo
     except (ray.exceptions.LocalRayletDiedError, ConnectionError):
         return BackendLost(_DEAD)
     except Exception as error:
-        died, said = not isinstance(error, ray.exceptions.RayTaskError), str(error).splitlines()
-        reason = f"Ray: {said[0] if died else said[-1]}"  # the latter ends with the error, as tracebacks do
+        died, lines = not isinstance(error, ray.exceptions.RayTaskError), str(error).splitlines()
+        reason = f"Ray: {lines[0] if died else lines[-1]}"  # the latter ends with the error, as tracebacks do
         if "No module named 'bandits" in reason:
-            where = re.search(r"ip=([^),]+)", said[0])
+            where = re.search(r"ip=([^),]+)", lines[0])
             return BackendLost(f"{where[1] if where else 'a machine'} lacks this version of bandits: install it there")
         if task.limit is not None and time.monotonic() - since >= task.limit:
             reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"

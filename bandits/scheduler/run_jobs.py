@@ -1,35 +1,31 @@
-"""From jobs to finished log parts: what is missing, where it runs, and what went wrong.
+"""From jobs to finished log parts: what is missing, what was done, and what went wrong.
 
-The scheduler knows jobs only by `bandits.scheduler.jobs.Job`: a simulated cell is one kind. Code that does not come
-with the package runs in worker processes, whatever the backend: what it does to its process costs its own cell only.
+Code that does not come with the package runs in worker processes, whatever the backend: what it does to its process
+costs its own cell only.
 """
 
 from __future__ import annotations
 
-import signal
 import threading
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from ..errors import BackendLost
 from ..plugins.user_code import user_code
 from ..store.run_folder import RunFolder, missing_ranges
-from ..text.wording import duration
 from .agenda import Agenda
-from .backends import Backend, PoolBackend, RayBackend, Result, SerialBackend, Task
-from .gpus import slots_of
+from .backends import run_tasks
 from .jobs import Job
-from .news import telling
 from .processes import prepare_processes
 from .progress import Progress
-from .ray_backend import NoRayHere
 from .settings import Settings
+from .tasks import Result
 
-__all__ = ["Failure", "WorkDone", "choose_backend", "run_jobs", "terminate_as_interrupt", "total_timing"]
+__all__ = ["Failure", "Outcome", "run_jobs", "total_timing"]
 
-
-POOL_SECONDS = 6.0  # predicted wall seconds from which starting a pool pays
+_SHORT_WAIT_S = 2.0  # needs no explanation
 
 
 @dataclass(frozen=True)
@@ -48,7 +44,7 @@ class Failure:
 
 
 @dataclass
-class WorkDone:
+class Outcome:
     """What a call of `run_jobs` did.
 
     Attributes:
@@ -58,7 +54,7 @@ class WorkDone:
         devices: Devices and versions of torch that were used, as words.
         waiting: Keys of jobs that did not run, because one that they need failed.
         interrupted: Whether Ctrl-C (or a termination signal) ended it early.
-        backend: Backend that ran the tasks.
+        backend: Backend that ran the last task.
     """
 
     failures: list[Failure] = field(default_factory=list)
@@ -71,7 +67,7 @@ class WorkDone:
 
 
 def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str, dict[str, float]]:
-    """Add up entries of `WorkDone.timing`, by key."""
+    """Add up entries of `Outcome.timing`, by key."""
     total: dict[str, dict[str, float]] = {}
     for key, spent in entries:
         total[key] = {name: total.get(key, {}).get(name, 0) + value for name, value in spent.items()}
@@ -79,44 +75,30 @@ def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str
 
 
 def run_jobs(
-    jobs: Sequence[Job],
-    folder: RunFolder,
-    settings: Settings,
-    progress: Progress,
-    on_part: Callable[[WorkDone], None] = lambda outcome: None,
-) -> WorkDone:
-    """Run what the folder still lacks of the jobs, and write each finished part at once.
-
-    Args:
-        jobs: The jobs.
-        folder: Where finished parts are, and go.
-        settings: Where to run.
-        progress: What to tell the user meanwhile.
-        on_part: Called after every part that was written.
-    """
-    outcome = WorkDone()
-    asked = {job.key: settings.replications_of(job.replications, job.block) for job in jobs}
-    missing = {key: missing_ranges(end, folder.parts(key), first) for key, (first, end) in asked.items()}
-    todo = [job for job in jobs if missing[job.key]]
+    jobs: Sequence[Job], folder: RunFolder, settings: Settings, progress: Progress, on_part: Callable[[Outcome], None]
+) -> Outcome:
+    """Run what the folder still lacks of the jobs. Write each finished part at once, and then call ``on_part``."""
+    outcome, missing = Outcome(), []
     for job in jobs:
-        left = sum(count for _, count in missing[job.key])
-        first, end = asked[job.key]
-        progress.add(job.key, job.label, end - first, end - first - left)
+        first, end = settings.replications_of(job.replications, job.block)
+        ranges = missing_ranges(end, folder.parts(job.key), first)
+        progress.add(job.key, job.label, end - first, end - first - sum(count for _, count in ranges))
+        if ranges:
+            missing.append((job, ranges))
+    todo = [job for job, _ in missing]
     if not todo:
         return outcome
     if settings.backend in ("auto", "pool") and settings.worker_count > 1:
         prepare_processes({job.imports for job in todo} - {""})
-    agenda = Agenda(((job, missing[job.key]) for job in todo), settings.task_timeout)
-    share = max(job.gpus for job in todo)
-    apart = settings.task_timeout is not None or not all(job.built_in for job in todo)
-    apart = apart and user_code().travels
-
+    agenda = Agenda(missing, settings.task_timeout)
+    risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
+    results = run_tasks(agenda, settings, max(job.gpus for job in todo), risky and user_code().travels, progress.say)
     try:
-        results = _results(agenda, settings, share, apart, outcome, progress)
-        with telling(agenda, progress), closing(results):
-            for result in results:
-                if (news := agenda.settle(result)) is not None:
-                    _settle(news, folder, outcome, progress)
+        with _explaining_waits(agenda, progress), closing(results):
+            for backend, result in results:
+                outcome.backend = backend
+                if (settled := agenda.settle(result)) is not None:
+                    _record(settled, folder, outcome, progress)
                     on_part(outcome)
     except BackendLost as error:
         progress.say(str(error))
@@ -127,72 +109,8 @@ def run_jobs(
     return outcome
 
 
-def _results(
-    agenda: Agenda, settings: Settings, share: float, apart: bool, outcome: WorkDone, progress: Progress
-) -> Generator[Result]:
-    """Run everything: what begins in this process goes on in a pool once that pays for what is left."""
-    workers = _worker_count(settings, slots_of(share))
-    while agenda:
-        backend = choose_backend(settings, agenda.seconds, share, apart=apart, say=progress.say)
-        hands = 1 if backend.name == "serial" else workers
-        outcome.backend = backend.name
-        if backend.name != "serial":
-            predicted = "" if agenda.guessed or not agenda.seconds else f", about {duration(agenda.seconds / hands)}"
-            progress.say(f"{backend.name} backend{predicted}")
-
-        def next_task(after: Task | None = None, name: str = backend.name, hands: int = hands) -> Task | None:
-            fits = name != "serial" or _fitting(settings, agenda.seconds, workers, apart) == "serial"
-            return agenda.next(hands, after) if fits else None
-
-        try:
-            yield from backend.run(next_task)
-        except NoRayHere as error:
-            progress.say(f"{error}: a pool of processes takes its place")
-            yield from _results(agenda, replace(settings, backend="pool"), share, apart, outcome, progress)
-
-
-def choose_backend(
-    settings: Settings,
-    seconds: float,
-    share: float = 0.0,
-    *,
-    apart: bool = False,
-    say: Callable[[str], None] = lambda text: None,
-) -> Backend:
-    """Pick the backend for work of so many predicted core seconds.
-
-    Args:
-        settings: What was asked for.
-        seconds: Core seconds.
-        share: Share of a GPU that each job takes: in a pool there is at most one process for each share.
-        apart: Whether to run nothing in this process.
-        say: Told what a user should know meanwhile.
-    """
-    slots = slots_of(share)
-    workers = _worker_count(settings, slots)
-    name = _fitting(settings, seconds, workers, apart)
-    if name == "ray":
-        return RayBackend(workers, settings.ray_address, user_code(), say)
-    if name == "pool":
-        return PoolBackend(workers, user_code(), slots, crew=settings.crew)
-    return PoolBackend(1, user_code(), slots, "serial", settings.crew) if apart else SerialBackend()
-
-
-def _fitting(settings: Settings, seconds: float, workers: int, apart: bool) -> str:
-    if settings.backend != "auto":
-        return settings.backend
-    if settings.ray_address is not None:
-        return "ray"
-    return "pool" if apart or (workers > 1 and seconds > POOL_SECONDS) else "serial"
-
-
-def _worker_count(settings: Settings, slots: Sequence[str]) -> int:
-    """Processes to use: of a cluster we know no limit, on this machine one for each share of a GPU."""
-    limited = bool(slots) and settings.ray_address is None
-    return min(settings.worker_count, len(slots)) if limited else settings.worker_count
-
-
-def _settle(result: Result, folder: RunFolder, outcome: WorkDone, progress: Progress) -> None:
+def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progress) -> None:
+    """Write the rows of a finished task, or note its failure."""
     task, key = result.task, result.task.job.key
     if result.data is None:
         failure = Failure(key, task.job.label, task.first, task.count, result.cause or "unknown", result.details)
@@ -203,8 +121,8 @@ def _settle(result: Result, folder: RunFolder, outcome: WorkDone, progress: Prog
         if note not in outcome.notes:  # several workers may find out the same
             progress.say(note)
             outcome.notes.append(note)
-    if "device" in result.facts and (used := f"{result.facts['device']}, torch {result.facts['torch']}"):
-        outcome.devices = sorted({*outcome.devices, used})
+    if "device" in result.facts:
+        outcome.devices = sorted({*outcome.devices, f"{result.facts['device']}, torch {result.facts['torch']}"})
     if result.tensors is not None:
         folder.write_tensors(key, task.first, task.count, result.tensors)
     folder.write_part(key, task.first, task.count, result.data)
@@ -215,17 +133,32 @@ def _settle(result: Result, folder: RunFolder, outcome: WorkDone, progress: Prog
 
 
 @contextmanager
-def terminate_as_interrupt() -> Iterator[None]:
-    """Treat a termination signal like Ctrl-C, so that a job manager's stop leaves a run that can be resumed."""
-    if threading.current_thread() is not threading.main_thread():
-        yield
-        return
+def _explaining_waits(agenda: Agenda, progress: Progress) -> Iterator[None]:
+    """Look at the running tasks every second, and say each reason for a wait once."""
+    over, start = threading.Event(), time.time()
 
-    def interrupt(number: int, frame: object) -> None:
-        raise KeyboardInterrupt
+    def watch() -> None:
+        seen = set[str]()
+        while not over.wait(1.0):
+            for line in _reasons_to_wait(agenda, start):
+                if line not in seen:
+                    seen.add(line)
+                    progress.say(line)
 
-    before = signal.signal(signal.SIGTERM, interrupt)
+    threading.Thread(target=watch, daemon=True).start()
     try:
         yield
     finally:
-        signal.signal(signal.SIGTERM, signal.SIG_DFL if before is None else before)  # None: not of Python
+        over.set()
+
+
+def _reasons_to_wait(agenda: Agenda, start: float) -> Iterator[str]:
+    """That code is compiled, that a task is late, and how far it is."""
+    for task, since in tuple(agenda.running.values()):
+        age, label = time.monotonic() - since, task.job.label
+        if task.measure and age > _SHORT_WAIT_S:
+            yield f"{task.job.preparing} {label}"
+        if task.limit is not None and age > task.limit / 10 > _SHORT_WAIT_S:
+            yield f"  {label}: {task.what} have taken more than {task.limit / 10:,.0f} s"
+        if (line := task.job.news(start)) is not None:
+            yield f"  {label}: {line}"

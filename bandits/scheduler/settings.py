@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import os
 from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from ..errors import UsageError
-from .crew import Crew
 from .gpus import is_share
-from .ray_address import reach_ray
+from .ray_address import check_address
+
+if TYPE_CHECKING:
+    from .worker import IdleWorkers
 
 __all__ = ["BackendName", "Settings"]
-
 
 BackendName = Literal["auto", "serial", "pool", "ray"]
 
@@ -32,7 +33,7 @@ class Settings:
         task_timeout: Seconds after which a task is stopped; None for an hour, or 100 times the prediction if that is
             more, and for no limit where nothing was predicted.
         part: (k, n) plays only the k-th of n parts of the replications of each cell, as one job of an array does.
-        crew: Workers of earlier runs, which go on in this one; None for new ones.
+        crew: Idle workers of earlier runs, to use in this one; None for new ones.
     """
 
     backend: BackendName = "auto"
@@ -42,7 +43,7 @@ class Settings:
     gpus_per_job: float | None = None
     task_timeout: float | None = None
     part: tuple[int, int] | None = None
-    crew: Crew | None = None
+    crew: IdleWorkers | None = None
 
     def __post_init__(self) -> None:
         if self.backend not in ("auto", "serial", "pool", "ray"):
@@ -60,7 +61,7 @@ class Settings:
         if self.part is not None and not 1 <= self.part[0] <= self.part[1]:
             raise UsageError(f"--part is the number of a part and how many there are, such as 3/10, got {self.part}")
         if self.ray_address is not None:
-            reach_ray(self.ray_address)
+            check_address(self.ray_address)
 
     def replications_of(self, replications: int, block: int = 1) -> tuple[int, int]:
         """The first replication to play of a cell with so many, and the one after the last; no block is cut."""
@@ -70,6 +71,5 @@ class Settings:
     @property
     def worker_count(self) -> int:
         """Number of processes to use."""
-        return self.workers or len(
-            os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else range(os.cpu_count() or 1)
-        )
+        cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+        return self.workers or cores or 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 import traceback
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -13,7 +14,9 @@ from ..plugins.user_code import NOTHING, UserCode
 from ..store.parts import encode, identity
 from .jobs import Estimate, Job, Output
 
-__all__ = ["Result", "Task", "execute"]
+__all__ = ["Result", "Task"]
+
+_prepared: set[str] = set()  # keys of the jobs that this process has prepared
 
 
 @dataclass(frozen=True)
@@ -32,7 +35,7 @@ class Task:
     limit: float | None = None
 
     @property
-    def place(self) -> tuple[str, int, int, bool]:
+    def key(self) -> tuple[str, int, int, bool]:
         """What tells it from the other tasks of a run."""
         return self.job.key, self.first, self.count, self.measure
 
@@ -40,6 +43,43 @@ class Task:
     def what(self) -> str:
         """Which replications, in words."""
         return f"replications {self.first}-{self.first + self.count - 1}"
+
+    def execute(self, code: UserCode = NOTHING) -> Result:
+        """Run it in this process; whatever it raises becomes a failure in words."""
+        try:
+            code.load()
+        except BanditsError as error:
+            return self._failed(f"{self.what}: {error}")
+        if self.job.key not in _prepared:
+            with suppress(Exception, SystemExit):  # what is broken here breaks in `run` too, which says where
+                self.job.prepare()
+                _prepared.add(self.job.key)
+        try:
+            return self._measure() if self.measure else self._play()
+        except BanditsError as error:
+            return self._failed(str(error))
+        except (Exception, SystemExit) as error:
+            return self._failed(f"{self.what}: {in_one_line(error)}")
+
+    def _measure(self) -> Result:
+        """A job that breaks while it is measured gets a guess; playing it then reports how it breaks."""
+        estimate = Estimate(seconds=1e-3, rows=200, grain=self.job.block, measured=False)
+        with suppress(Exception, SystemExit):
+            estimate = self.job.estimate()
+        return Result(self, None, estimate=estimate)
+
+    def _play(self) -> Result:
+        start = time.perf_counter()
+        output = self.job.run(self.first, self.count)
+        if not isinstance(output, Output):
+            output = Output(output)
+        part = identity(self.job.key, self.first, self.count)
+        data = encode(output.rows, {**output.facts, **part})
+        tensors = None if output.tensors is None else encode(output.tensors, part)
+        return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
+
+    def _failed(self, cause: str) -> Result:
+        return Result(self, None, cause=cause, details=traceback.format_exc())
 
 
 @dataclass(frozen=True)
@@ -67,44 +107,3 @@ class Result:
     facts: Mapping[str, Any] = field(default_factory=dict)
     estimate: Estimate | None = None
     died: bool = False
-
-
-_prepared: set[str] = set()  # jobs that this process has made ready
-
-
-def execute(task: Task, code: UserCode = NOTHING) -> Result:
-    """Run one task in this process; whatever it raises becomes a failure in words."""
-    try:
-        code.load()
-    except BanditsError as error:
-        return Result(task, None, cause=f"{task.what}: {error}", details=traceback.format_exc())
-    try:
-        if task.job.key not in _prepared:
-            task.job.prepare()
-            _prepared.add(task.job.key)
-    except (Exception, SystemExit):
-        pass  # what is broken here breaks in `run` too, which says where
-    if task.measure:
-        return Result(task, None, estimate=_estimate(task.job))
-    start = time.perf_counter()
-    try:
-        output = task.job.run(task.first, task.count)
-        if not isinstance(output, Output):
-            output = Output(output)
-        who = identity(task.job.key, task.first, task.count)
-        data = encode(output.rows, {**output.facts, **who})
-        tensors = None if output.tensors is None else encode(output.tensors, who)
-    except BanditsError as error:
-        return Result(task, None, cause=str(error), details=traceback.format_exc())
-    except (Exception, SystemExit) as error:
-        cause = f"{task.what}: {in_one_line(error)}"
-        return Result(task, None, cause=cause, details=traceback.format_exc())
-    return Result(task, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
-
-
-def _estimate(job: Job) -> Estimate:
-    """Ask the job; one that breaks while it is measured gets a guess, and the run reports how it breaks."""
-    try:
-        return job.estimate()
-    except (Exception, SystemExit):
-        return Estimate(seconds=1e-3, rows=200, grain=job.block, measured=False)

@@ -1,7 +1,7 @@
-"""A process that runs tasks, one at a time, and may die of one: the driver's end of it, and what it does.
+"""A process that does one piece of work at a time, and may die of it: the driver's end, and the process's own.
 
-Pools of libraries end a task that hangs, too. But they do not say in which line it hung or died, and give all workers
-the same environment, where ours have GPUs of their own.
+No library does this for us. In loky one death fails every task, and none has a time limit. Pebble's limit counts
+compiling, it cannot name the line that hung or crashed, and it lets nobody choose the worker, and so the GPU or model.
 """
 
 from __future__ import annotations
@@ -14,24 +14,34 @@ import re
 import signal
 import sys
 import threading
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from importlib import import_module
-from multiprocessing import Pipe
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
-from ..errors import PlayError, is_library, place_in
-from ..plugins.user_code import NOTHING, UserCode
-from .calls import Call, Returned, answer
+from ..errors import is_library, place_in
+from ..plugins.user_code import UserCode
 from .processes import PRELOADED, start_process
-from .tasks import Result, Task, execute
-from .time_limit import ended_after
 
-__all__ = ["Worker", "execute_in_time"]
+__all__ = ["IdleWorkers", "Work", "Worker", "WorkerEnded", "execute_in_time"]
+
+_READY = "ready\n"  # what a worker writes to its crash pipe once it has started
 
 
-_BEGUN = "begun\n"  # the first word of a process that has come as far as to its work
+class Work(Protocol):
+    """What a worker does: a task, or a call of a function."""
+
+    @property
+    def what(self) -> str:
+        """What it is, for messages."""
+
+    @property
+    def limit(self) -> float | None:
+        """Seconds after which the process that still runs it is ended; None for no limit."""
+
+    def execute(self, code: UserCode) -> Any:
+        """Do it in this process, and return the reply. Errors are part of the reply."""
 
 
 class Worker:
@@ -42,60 +52,40 @@ class Worker:
         gpu: ``CUDA_VISIBLE_DEVICES`` of the process; None leaves it as it is.
 
     Attributes:
-        connection: Ready once there is a `result`.
-        busy: Whether it runs a task.
-        alive: Whether it can run another one.
+        connection: Ready once `receive` need not wait.
+        work: What it is doing; None while it is idle.
+        alive: Whether it can take more work.
     """
 
-    def __init__(self, code: UserCode = NOTHING, gpu: str | None = None) -> None:
-        self.code, self.gpu, self.busy, self.alive = code, gpu, False, True
+    def __init__(self, code: UserCode, gpu: str | None = None) -> None:
+        self.code, self.gpu, self.alive = code, gpu, True
+        self.work: Any = None
         environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
-        self._last_words, dying = Pipe(duplex=False)
-        self._process, self.connection = start_process(_serve, dying, code, **environment)
-        dying.close()
+        self._crash_pipe, theirs = multiprocessing.Pipe(duplex=False)
+        self._process, self.connection = start_process(_serve, theirs, code, **environment)
+        theirs.close()
 
-    def begin(self, order: Task | Call) -> None:
-        """Let it run a task, or call a function."""
-        self._order, self.busy = order, True
-        with suppress(OSError):  # it is dead, as `result` will find
-            self.connection.send(order)
+    def send(self, work: Work) -> None:
+        """Give it work."""
+        self.work = work
+        with suppress(OSError):  # it is dead, as `receive` will find
+            self.connection.send(work)
 
-    def result(self) -> Result:
-        """What became of the task; the process may have died of it."""
-        assert isinstance(self._order, Task)
-        try:
-            result: Result = self._reply()
-            return replace(result, task=self._order)
-        except _Ended as end:
-            return Result(self._order, None, cause=str(end), details=end.words or None, died=not end.late)
-
-    def answer(self) -> Returned:
-        """What the function gave.
+    def receive(self) -> Any:
+        """Wait for the reply.
 
         Raises:
-            PlayError: It ended the process, or took too long.
+            WorkerEnded: The work ended the process, or took too long.
         """
-        try:
-            given: Returned = self._reply()
-            return given
-        except _Ended as end:
-            raise PlayError(str(end) if end.late else f"{self._order.what}: the worker process died: {end}") from None
-
-    def _reply(self) -> Any:
-        self.busy = False
-        try:
+        work, self.work = self.work, None
+        with suppress(EOFError, OSError):
             return self.connection.recv()
-        except (EOFError, OSError):
-            self._process.join(5.0)
-            status, words = self._process.exitcode, self._read_last_words()
-            self.end()
-        raise _Ended(self._order, status, words)
-
-    def _read_last_words(self) -> str:
-        """What the process wrote of where it was."""
-        if sys.platform == "win32" or not self._last_words.poll():
-            return ""
-        return os.read(self._last_words.fileno(), 2**16).decode(errors="replace")
+        self._process.join(5.0)
+        status, dump = self._process.exitcode, ""
+        if sys.platform != "win32" and self._crash_pipe.poll():
+            dump = os.read(self._crash_pipe.fileno(), 2**16).decode(errors="replace")
+        self.end()
+        raise WorkerEnded(work, status, dump)
 
     def end(self) -> None:
         """End it at once: nothing that it still does is wanted."""
@@ -103,38 +93,90 @@ class Worker:
         self._process.kill()
         self._process.join()
         self.connection.close()
-        self._last_words.close()
+        self._crash_pipe.close()
 
 
-class _Ended(Exception):
-    """A process ended while it had something to do.
+class IdleWorkers:
+    """Workers that stay for the next run, with all that they have loaded, until the end of a ``with`` statement."""
+
+    def __init__(self) -> None:
+        self._workers: list[Worker] = []
+
+    def __enter__(self) -> IdleWorkers:
+        return self
+
+    def __exit__(self, *error: object) -> None:
+        for worker in self._workers:
+            worker.end()
+
+    def take(self, code: UserCode, gpu: str | None) -> Worker:
+        """A worker that knows this code and sees this GPU; a new one if none is kept."""
+        for worker in self._workers:
+            if (worker.code, worker.gpu) == (code, gpu):
+                self._workers.remove(worker)
+                return worker
+        return Worker(code, gpu)
+
+    def keep(self, worker: Worker) -> None:
+        """Keep a worker for later. If it still works, nobody wants the result: it ends."""
+        if worker.work is None:
+            self._workers.append(worker)
+        else:
+            worker.end()
+
+
+class WorkerEnded(Exception):
+    """A process ended at work. The message says how, with the line and the remedy where they are known.
 
     Args:
-        order: What it was.
+        work: What it was doing.
         status: Exit status, or minus the number of a signal.
-        words: What the process wrote at its end, if it did.
+        dump: What it wrote to its crash pipe.
+
+    Attributes:
+        traceback: Where its threads were; empty if it could not say.
+        timed_out: Whether its time limit ended it.
     """
 
-    def __init__(self, order: Task | Call, status: int | None, words: str) -> None:
-        begun, self.words = words.startswith(_BEGUN), words.removeprefix(_BEGUN)
-        self.late = self.words.startswith("Timeout")
-        super().__init__(_too_long(order, self.words) if self.late else _how(self.words, status, begun))
+    def __init__(self, work: Work, status: int | None, dump: str) -> None:
+        self.traceback = dump.removeprefix(_READY)
+        self.timed_out = self.traceback.startswith("Timeout")
+        if self.timed_out:
+            how = f"{work.what}: no result after {work.limit:,.3g} s{_user_line(dump)}: --task-timeout gives more time"
+        elif fatal := re.match(r"Fatal Python error: (.+)", self.traceback):
+            how = fatal[1].lower() + _user_line(dump)
+        elif status is not None and status < 0:
+            memory = ", perhaps for want of memory: fewer --workers or a smaller --batch may help"
+            how = f"killed by {signal.Signals(-status).name}{memory if status == -signal.SIGKILL else ''}"
+        elif status == 1 and not dump.startswith(_READY):
+            how = "it ran the lines that start a run, too: put them under 'if __name__ == \"__main__\":'"
+        else:
+            how = f"exit status {status}, by os._exit or from a compiled library"
+        super().__init__(how)
 
 
-def _serve(connection: Any, last_words: Any, code: UserCode) -> None:
-    """Run tasks until the driver has no more, or is gone."""
+def _user_line(dump: str) -> str:
+    """The innermost line outside of the engine and of libraries that was running; nothing if there is none."""
+    for file, line, function in re.findall(r'File "(.+)", line (\d+) in (\S+)', dump):
+        if not is_library(file) and Path(__file__).parents[1] not in Path(file).parents:
+            return f" ({place_in(file, int(line), function)})"
+    return ""
+
+
+def _serve(connection: Any, crash_pipe: Any, code: UserCode) -> None:
+    """Do work until the driver has no more, or is gone."""
     driver = multiprocessing.parent_process()
     if driver is not None:
         threading.Thread(target=_end_with, args=(driver.sentinel,), daemon=True).start()
-    file = 2 if sys.platform == "win32" else last_words.fileno()
+    file = 2 if sys.platform == "win32" else crash_pipe.fileno()
     faulthandler.enable(file)
-    with suppress(EOFError, OSError):  # of connections: a task's own are in its result
+    with suppress(EOFError, OSError):  # of connections: those of the work are in its reply
         if file != 2:
-            os.write(file, _BEGUN.encode())
+            os.write(file, _READY.encode())
         while True:
-            result = execute_in_time(connection.recv(), code, file)
+            reply = execute_in_time(connection.recv(), code, file)
             sys.stdout.flush()  # what an agent prints: this process ends without a chance to do so
-            connection.send(result)
+            connection.send(reply)
 
 
 def _end_with(sentinel: int) -> None:
@@ -143,33 +185,40 @@ def _end_with(sentinel: int) -> None:
     os._exit(1)
 
 
-def execute_in_time(order: Task | Call, code: UserCode = NOTHING, file: int = 2) -> Result | Returned:
-    """Do what is asked in a process that is ended if it takes longer than the limit; ``file`` is told where it was."""
+def execute_in_time(work: Work, code: UserCode, file: int = 2) -> Any:
+    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit."""
     import_module(PRELOADED)  # before the clock starts
-
-    with ended_after(order.limit, file):
-        return answer(order, code) if isinstance(order, Call) else execute(order, code)
-
-
-def _too_long(task: Task | Call, words: str) -> str:
-    return f"{task.what}: no result after {task.limit:,.3g} s{_place(words)}: --task-timeout gives more time"
+    if work.limit is None:
+        return work.execute(code)
+    with _time_limit(work.limit, file):
+        return work.execute(code)
 
 
-def _how(words: str, status: int | None, begun: bool) -> str:
-    """How a process died, with the remedy where we know one."""
-    if fatal := re.match(r"Fatal Python error: (.+)", words):
-        return fatal[1].lower() + _place(words)
-    if status is not None and status < 0:
-        memory = ", perhaps for want of memory: fewer --workers or a smaller --batch may help"
-        return f"killed by {signal.Signals(-status).name}{memory if status == -signal.SIGKILL else ''}"
-    if status == 1 and not begun:
-        return "it ran the lines that start a run, too: put them under 'if __name__ == \"__main__\":'"
-    return f"exit status {status}, by os._exit or from a compiled library"
+@contextmanager
+def _time_limit(seconds: float, file: int) -> Iterator[None]:
+    """End the whole process after so many seconds: nothing else interrupts compiled code."""
+    from numba.core import event
 
+    class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
+        """Stops the clock, and starts it anew afterwards: compiling is no fault of the code that asks for it."""
 
-def _place(words: str) -> str:
-    """The innermost line outside of the engine and of libraries that was running; nothing if there is none."""
-    for file, line, function in re.findall(r'File "(.+)", line (\d+) in (\S+)', words):
-        if not is_library(file) and Path(__file__).parents[1] not in Path(file).parents:
-            return f" ({place_in(file, int(line), function)})"
-    return ""
+        depth = 0
+
+        def on_start(self, _: Any) -> None:
+            self.depth += 1
+            faulthandler.cancel_dump_traceback_later()
+
+        def on_end(self, _: Any) -> None:
+            self.depth -= 1
+            if not self.depth:
+                start()
+
+    def start() -> None:
+        faulthandler.dump_traceback_later(seconds, exit=True, file=file)
+
+    with event.install_listener("numba:compile", WhileCompiling()):
+        start()
+        try:
+            yield
+        finally:
+            faulthandler.cancel_dump_traceback_later()

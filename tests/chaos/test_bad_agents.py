@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -91,11 +92,11 @@ EXPERIMENT = Experiment(
 """
 
 CAUSES = {
-    "exits": "the worker process died 3 times: exit status 1, by os._exit",
-    "segfaults": "the worker process died 3 times: segmentation fault (bad.py:",
-    "is_killed": "the worker process died 3 times: killed by SIGKILL, perhaps for want of memory: fewer --workers",
+    "exits": "3 times.*exit status 1",
+    "segfaults": "3 times.*segmentation fault .*bad.py:",
+    "is_killed": "3 times.*SIGKILL.*memory.*--workers",
     "eats_memory": "MemoryError",
-    "loops": "no result after 4 s (bad.py:",
+    "loops": "4 s .*bad.py:",
 }
 
 
@@ -111,31 +112,31 @@ def test_a_bad_agent_costs_its_own_cells_only(bandits, plugin, tries, tally):
         assert len(failures) == len(rounds) * len(CAUSES)
         for failure in failures:
             name = failure["label"].partition("(")[0]
-            assert backend == "ray" or CAUSES[name] in failure["cause"]
+            assert backend == "ray" or re.search(CAUSES[name], failure["cause"])
             tally(f"agent {name}, {backend}", survived=True)
         complete = {row["agent"]: row["replications"] for row in bandits("show", backend, "--json").json}
         assert {name for name, count in complete.items() if count} == {f"is_fine(at={at})" for at in rounds}
 
 
 @pytest.mark.parametrize(
-    ("name", "said"),
+    ("name", "cause"),
     [
-        ("ends", "the worker process died: exit status 0, by os._exit or from a compiled library"),
-        ("crashes", "the worker process died: segmentation fault (crashes.py:11, in __init__)"),
-        ("hangs", "no result after 1 s (hangs.py:16, in __init__): --task-timeout gives more time"),
+        ("ends", "exit status 0"),
+        ("crashes", "segmentation fault .*crashes.py:11, in __init__"),
+        ("hangs", "1 s .*hangs.py:16, in __init__.*--task-timeout"),
     ],
 )
-def test_a_constructor_that_ends_or_hangs_its_process_is_said_so(bandits, plugin, name, said):
+def test_a_constructor_that_ends_or_hangs_its_process_is_said_so(bandits, plugin, name, cause):
     path = plugin(CONSTRUCTORS.replace("NAME", name), f"{name}.py")
     answer = bandits("run", path, "--task-timeout", 1, "--out", "r", "--quiet")
     assert answer.code == 1
-    assert f"constructing agents and environments: {said}" in answer.err
+    assert re.search(f"constructing .*{cause}", answer.err)
     assert not Path("r").exists()
 
 
 def test_beside_others_such_a_constructor_costs_its_own_cells_only(bandits, plugin):
     path = plugin(CONSTRUCTORS.replace('agent("NAME")', 'agent("ends"), agent("uniform"), agent("hangs")'), "both.py")
-    answer = bandits("run", path, "--task-timeout", 5, "--out", "r", "--json", "--quiet")
+    answer = bandits("run", path, "--task-timeout", 3, "--out", "r", "--json", "--quiet")
     assert answer.code == 1, answer.err
     assert {failure["label"].partition(" ")[0] for failure in answer.json["failures"]} == {"ends", "hangs"}
     complete = {row["agent"]: row["replications"] for row in bandits("show", "r", "--json").json}

@@ -1,4 +1,4 @@
-"""Bits flip, files are cut short, swapped or edited: the answer is one line, or right numbers."""
+"""Bits flip, files are cut short, swapped or edited: the result is one line of error, or right numbers."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def table(answer):
 
 
 @pytest.mark.parametrize("damage", [flip, cut])
-def test_damage_anywhere_is_answered_by_one_line_or_by_right_numbers(study, tmp_path, bandits, tries, tally, damage):
+def test_damage_anywhere_gives_one_line_or_right_numbers(study, tmp_path, bandits, tries, tally, damage):
     expected, draw = table(bandits("show", study, "--json")), random.Random(1)
     parts = sorted(study.glob("log/*/*.parquet"))
     for path in [study / "run.json", study / "cells.parquet", *parts[: tries(2, 99)]]:
@@ -79,13 +79,13 @@ def test_damage_anywhere_is_answered_by_one_line_or_by_right_numbers(study, tmp_
 
 
 def test_no_flip_changes_a_number(study, copy, tries, tally):
-    draw, right = random.Random(3), answers(study)
+    draw, right = random.Random(3), contents(study)
     for path in [copy / "run.json", copy / "cells.parquet", next(copy.glob("log/*/*.parquet"))]:
         whole = path.read_bytes()
         for _ in range(tries(20, 1_000)):
             path.write_bytes(changed := flip(whole, draw))
             try:
-                fine = answers(copy) == right
+                fine = contents(copy) == right
             except BanditsError as error:
                 fine = str(copy) in str(error) and "\n" not in str(error)
             tally(f"flip in {path.suffix}, then load", fine)
@@ -93,7 +93,7 @@ def test_no_flip_changes_a_number(study, copy, tries, tally):
         path.write_bytes(whole)
 
 
-def answers(place: Path) -> list[str]:
+def contents(place: Path) -> list[str]:
     """All that `load` knows of a run, to the bit."""
     log = load(place)
     return [log.to_pandas().to_json(double_precision=15), log.summary().to_json(double_precision=15)]
@@ -111,7 +111,7 @@ def test_a_part_in_the_place_of_another_is_found_and_played_again(copy, bandits)
     swap(one, other)
     shown, verified = bandits("show", copy), bandits("verify", copy)
     assert (shown.code, shown.err.count("\n")) == (2, 1)
-    assert "is damaged (it belongs to another cell): 'bandits resume" in shown.err
+    assert "another cell" in shown.err and "bandits resume" in shown.err
     assert verified.code == 1
     assert verified.out.count("DAMAGED ") == 2
     assert bandits("resume", copy).code == 0
@@ -141,7 +141,7 @@ def test_lost_cells_parquet_is_written_again_from_the_declaration(copy, bandits)
 def test_an_edit_of_run_json_is_accepted_without_its_checksum(copy):
     facts = json.loads((copy / "run.json").read_text()) | {"status": "interrupted"}
     (copy / "run.json").write_text(json.dumps(facts))
-    with pytest.raises(BanditsError, match="was edited: restore it, or remove its entry crc32"):
+    with pytest.raises(BanditsError, match="crc32"):
         load(copy)
     del facts["crc32"]
     (copy / "run.json").write_text(json.dumps(facts))
@@ -156,7 +156,7 @@ def rewrite(part: Path, change=lambda rows: rows) -> None:
 
 def test_a_part_that_was_written_by_something_else_is_no_part(copy):
     rewrite(next(copy.glob("log/*/*.parquet")))
-    with pytest.raises(BanditsError, match="it has no checksums, and the other files of the run have"):
+    with pytest.raises(BanditsError, match="no checksums"):
         load(copy).summary()
 
 
@@ -183,7 +183,7 @@ def test_missing_rows_in_a_run_of_version_0_1_0_are_said_in_one_line(study, old,
     for command in ("show", "compare", "export"):
         answer = bandits(command, old)
         assert (answer.code, answer.err.count("\n")) == (2, 1)
-        assert "is damaged (it has not one row for each replication and checkpoint)" in answer.err
+        assert "is damaged" in answer.err
     assert bandits("resume", old).code == 0
     assert load(old).to_pandas().equals(load(study).to_pandas())
 

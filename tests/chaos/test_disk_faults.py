@@ -54,8 +54,8 @@ def test_whatever_fails_to_be_written_a_run_goes_on_with_the_same_bits(tmp_path,
             disk = FaultyDisk(patch, place.parent, n, error)
             try:
                 start(TINY, place, SERIAL)
-            except (StoreError, RunFolderError) as said:
-                assert "\n" not in str(said)
+            except (StoreError, RunFolderError) as refusal:
+                assert "\n" not in str(refusal)
         same = played_on(place).equals(expected)
         tally(f"write, rename or flush fails: {errno.errorcode[error]}", same)
         assert same, disk.operations[-1]

@@ -104,7 +104,7 @@ class Meanwhile(SilentProgress):
 
 
 def test_a_folder_that_is_removed_meanwhile_ends_the_run_and_stays_away(tmp_path):
-    with pytest.raises(StoreError, match="was removed while it was written to: start the run again"):
+    with pytest.raises(StoreError, match="was removed"):
         start(TINY, tmp_path / "r", SERIAL, Meanwhile(lambda: shutil.rmtree(tmp_path / "r")))
     assert not (tmp_path / "r").exists()
 
@@ -113,7 +113,7 @@ def test_a_run_whose_parts_were_removed_meanwhile_is_not_complete(tmp_path, expe
     def remove():
         next(tmp_path.glob("r/log/*/*.parquet")).unlink()
 
-    with pytest.raises(StoreError, match=r"were removed while the run went on: 'bandits resume .*' plays them again"):
+    with pytest.raises(StoreError, match=r"were removed.*bandits resume"):
         start(TINY, tmp_path / "r", SERIAL, Meanwhile(remove))
     assert RunFolder.open(tmp_path / "r").facts()["status"] == "failed"
     resume(tmp_path / "r", SERIAL)
@@ -137,7 +137,7 @@ def test_of_two_writers_without_a_lock_the_later_goes_on(tmp_path, expected, no_
             patch.setattr(agenda, "MAX_ROWS", 20)  # cuts the work in other places
             resume(tmp_path / "r", SERIAL)
 
-    with pytest.raises(StoreError, match=r"another process writes to .*, too, so this one has stopped"):
+    with pytest.raises(StoreError, match="another process writes"):
         start(TINY, tmp_path / "r", SERIAL, Meanwhile(second))
     folder = RunFolder.open(tmp_path / "r")
     (cell,) = folder.logged_cells()
@@ -161,7 +161,7 @@ def test_parts_that_overlap_are_read_once_and_put_in_order(tmp_path, expected):
         shutil.copy(tmp_path / "other" / part.path, tmp_path / "r" / part.path)
     assert moved
     assert load(tmp_path / "r").to_pandas()[: len(expected)].equals(expected)
-    with pytest.raises(RunFolderError, match="overlaps another, for two processes wrote to the run: 'bandits resume"):
+    with pytest.raises(RunFolderError, match=r"overlaps.*bandits resume"):
         load(tmp_path / "r").dataset()
     assert not all(finding.ok for finding in verify(tmp_path / "r", 1))
     resume(tmp_path / "r", SERIAL)

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from bandits import registry
-from bandits.plugins import trust
+from bandits.plugins.trust import signature
 
 AGENT = """
 import numpy as np
@@ -55,7 +55,7 @@ def test_a_plug_in_of_somebody_elses_run_runs_only_where_it_is_named(bandits, ru
     answer = bandits(*command)
     assert answer.code == 2
     path = Path("mine.py").resolve()
-    assert f"error: run needs the plug-in {path}, which you have not run before" in answer.err
+    assert f"--plugin {path}" in answer.err
     assert not Path("ran").exists()
     assert bandits(*command, "--plugin", path).code == 0
     assert Path("ran").exists()
@@ -80,7 +80,7 @@ def test_a_file_that_somebody_else_has_put_in_its_place_is_not_run(bandits, run)
     assert not Path("ran").exists()
 
 
-def test_a_seal_holds_for_its_own_file_only(bandits, run, plugin):
+def test_a_signature_holds_for_its_own_file_only(bandits, run, plugin):
     facts = json.loads((run / "run.json").read_text())
     del facts["crc32"]
     facts["plugins"][0]["path"] = str(plugin(AGENT, "theirs.py"))
@@ -93,20 +93,21 @@ def test_without_a_state_folder_plug_ins_are_named_each_time(bandits, run, monke
     monkeypatch.setenv("XDG_STATE_HOME", "/dev/null/nowhere")
     assert bandits("resume", "run", *MORE, "--plugin", "mine.py").code == 0
     monkeypatch.setattr("bandits.plugins.files._plugins", {})
-    assert "allow it with --plugin" in bandits("verify", "run").err
+    assert "--plugin" in bandits("verify", "run").err
     assert bandits("verify", "run", "--plugin", "mine.py").code == 0
 
 
 def test_processes_that_start_at_once_agree_on_a_key(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with ThreadPoolExecutor(16) as threads:
-        keys = set(threads.map(lambda _: trust._key(), range(64)))
-    assert len(keys) == 1
+        (signed,) = set(threads.map(signature, [__file__] * 64))
+    assert signed is not None
     folder = tmp_path / "bandits"
     assert [path.name for path in folder.iterdir()] == ["key"]
     assert (folder.stat().st_mode & 0o777, (folder / "key").stat().st_mode & 0o777) == (0o700, 0o600)
     (folder / "key").write_bytes(b"")  # as after a power failure
-    assert len(trust._key()) == 32
+    assert signature(__file__) not in (None, signed)
+    assert len((folder / "key").read_bytes()) == 32
 
 
 READER = """

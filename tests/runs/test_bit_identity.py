@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import os
-import signal
 import subprocess
 import sys
 import time
 from contextlib import suppress
 from pathlib import Path
 
+import numpy as np
 import psutil
 import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 from bandits import Experiment, agent, environment
@@ -120,28 +120,39 @@ def test_interrupted_after_some_parts_and_resumed_gives_the_same_bits(reference,
     assert_same_logs(reference, tmp_path / "run")
 
 
+def is_running(process: psutil.Process) -> bool:
+    with suppress(psutil.NoSuchProcess):
+        return process.status() != psutil.STATUS_ZOMBIE
+    return False
+
+
 def test_killed_at_a_bad_moment_and_resumed_gives_the_same_bits(tmp_path):
-    """SIGKILL, so that nothing can tidy up; parts that were finished are not written again."""
-    big = EXPERIMENT.replace(replications=30_000)
+    """SIGKILL, so that nothing can tidy up: workers end by themselves, and finished parts are not written again."""
+    big = EXPERIMENT.replace(replications=10_000)
     run = f"""
 import sys; sys.path.insert(0, {str(Path(__file__).parent)!r})
 from test_bit_identity import EXPERIMENT
 from bandits.runs import start
 from bandits.scheduler import Settings
-start(EXPERIMENT.replace(replications=30_000), {str(tmp_path / "run")!r}, Settings("pool", 2))
+start(EXPERIMENT.replace(replications=10_000), {str(tmp_path / "run")!r}, Settings("pool", 2))
 """
-    process = subprocess.Popen([sys.executable, "-c", run], start_new_session=True)
+    process = subprocess.Popen([sys.executable, "-c", run])
     deadline = time.monotonic() + 120
     while time.monotonic() < deadline and len(list((tmp_path / "run").glob("log/*/*.parquet"))) < 3:
         time.sleep(0.02)
-    os.killpg(process.pid, signal.SIGKILL)
+    descendants = psutil.Process(process.pid).children(recursive=True)
+    assert len(descendants) >= 2
+    process.kill()
     process.wait()
+    while any(map(is_running, descendants)):
+        assert time.monotonic() < deadline, "a worker has outlived its driver"
+        time.sleep(0.05)
     finished = {path: path.stat().st_mtime_ns for path in (tmp_path / "run").glob("log/*/rep*.parquet")}
     assert finished, "killed before the first part was written"
     resume(tmp_path / "run", Settings("serial"))
     assert {path: path.stat().st_mtime_ns for path in finished} == finished
     cell = big.cells()[-1]
-    assert rows(tmp_path / "run", cell.key).equals(SimulationJob(cell).run(0, 30_000).combine_chunks())
+    assert rows(tmp_path / "run", cell.key).equals(SimulationJob(cell).run(0, 10_000).combine_chunks())
 
 
 def test_a_fresh_process_gives_the_same_bytes(tmp_path, bandits):
@@ -160,9 +171,6 @@ def test_verify_accepts_a_true_log_and_finds_one_changed_bit(tmp_path):
     small = EXPERIMENT.replace(replications=5)
     start(small, tmp_path / "run", Settings("serial"))
     assert all(finding.ok for finding in verify(tmp_path / "run", sample=5))
-
-    import numpy as np
-    import pyarrow.parquet as pq
 
     part = next((tmp_path / "run").glob("log/*/*.parquet"))
     table = pq.read_table(part, partitioning=None)

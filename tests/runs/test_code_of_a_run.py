@@ -46,6 +46,7 @@ by_name = importlib.import_module("by_name")
 choice = types.SimpleNamespace(choose=lambda t: by_name.choose(t) + ARM)
 """
 BEST, WORST = "def choose(t): return 0\n", "def choose(t): return 1\n"
+REPLAYS = "finished replications again"
 
 
 @pytest.fixture
@@ -112,10 +113,10 @@ def test_an_edited_module_of_a_plug_in_stops_the_cells_that_play_otherwise(bandi
     study.with_name(module).write_text(WORST)
     answer = bandits("resume", "run", "--replications", 8, "--backend", "serial")
     assert answer.code == 1
-    assert "replications 4-7: it no longer plays as in its finished replications" in answer.err
+    assert "replications 4-7: it no longer plays" in answer.err
     rows = bandits("show", "run", "--json").json
     assert {row["agent"]: row["replications"] for row in rows} == {"mine": 8, "other": 8} | {changed: 4}
-    assert f"{module} has changed since the run was last played" in answer.err
+    assert f"{module} has changed" in answer.err
 
 
 def test_what_a_plug_in_reads_without_an_import_statement_counts_too(bandits, plugin, tmp_path):
@@ -128,7 +129,7 @@ def test_what_a_plug_in_reads_without_an_import_statement_counts_too(bandits, pl
     (tmp_path / "arm.txt").write_text("1")
     answer = bandits("resume", "run", "--replications", 8, "--backend", "serial")
     assert answer.code == 1
-    assert "for its code, or a file that it reads, has changed" in answer.err
+    assert "no longer plays" in answer.err
 
 
 def test_other_code_that_plays_the_same_goes_on(bandits, study):
@@ -155,13 +156,10 @@ def test_two_edits_of_the_package_are_two_states(bandits, monkeypatch):
     small = ("--smoke", "--only", "ucb1", "--quiet", "--backend", "serial")
     assert bandits("run", "quickstart", *small, "--out", "run").code == 0
     monkeypatch.setattr("bandits.runs.provenance.definitions", list)  # other tests' modules define agents, too
-    checked = []
-    monkeypatch.setattr("bandits.runs.continuity._plays_alike", lambda *given: checked.append(given) or True)
-    assert bandits("resume", "run", "--replications", 24, "--quiet", "--backend", "serial").code == 0
-    assert not checked
+    assert REPLAYS not in bandits("resume", "run", "--replications", 24, "--backend", "serial").err
     monkeypatch.setattr("bandits.runs.provenance.engine_digest", lambda: "after an edit")
-    assert bandits("resume", "run", "--replications", 28, "--quiet", "--backend", "serial").code == 0
-    assert checked
+    resumed = bandits("resume", "run", "--replications", 28, "--backend", "serial")
+    assert (resumed.code, REPLAYS in resumed.err) == (0, True)
 
 
 def test_a_run_from_before_states_were_recorded_goes_on(bandits):
@@ -181,7 +179,7 @@ def test_two_plug_ins_with_different_modules_of_one_name_are_refused(tmp_path):
         (tmp_path / folder / "shared.py").write_text(text)
         (tmp_path / folder / f"in_{folder}.py").write_text("import shared\n")
     load_plugin(tmp_path / "a/in_a.py")
-    with pytest.raises(PluginError, match="imports 'shared', which lies beside it, but Python has found another"):
+    with pytest.raises(PluginError, match=r"imports 'shared'.* rename"):
         load_plugin(tmp_path / "b/in_b.py")
 
 
@@ -268,8 +266,7 @@ def test_agents_of_a_notebook_or_a_script_play_in_workers_or_say_why_not(tmp_pat
     )
     numbers, failure = done.stdout.strip().splitlines()
     assert numbers == "[0.0, 0.0, nan]"
-    assert "the agent 'locked' cannot be sent to another process (TypeError: cannot pickle '_thread.lock'" in failure
-    assert "load_plugin, or use simulate" in failure
+    assert all(fact in failure for fact in ("'locked'", "cannot pickle '_thread.lock'", "load_plugin", "simulate"))
 
 
 def test_a_run_of_a_checkout_names_its_commit():

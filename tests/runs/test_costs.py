@@ -22,15 +22,15 @@ ONE = Settings(backend="serial", workers=1)
 
 
 def test_the_prediction_is_that_of_the_run(tmp_path):
-    found = costs.predict(STUDY, ONE)
-    assert (found.cells, found.measured, found.replications, found.workers) == (2, 2, 800, 1)
+    predicted = costs.predict(STUDY, ONE)
+    assert (predicted.cells, predicted.measured, predicted.replications, predicted.workers) == (2, 2, 800, 1)
     begun = time.process_time()
     run = start(STUDY, tmp_path / "run", ONE)
     spent = time.process_time() - begun
     files = list(Path(run.place).glob("log/*/*.parquet"))
-    assert found.core_seconds == pytest.approx(spent, rel=0.5)
-    assert found.log_bytes == pytest.approx(sum(file.stat().st_size for file in files), rel=0.1)
-    assert found.tasks == len(files)
+    assert predicted.core_seconds == pytest.approx(spent, rel=0.5)
+    assert predicted.log_bytes == pytest.approx(sum(file.stat().st_size for file in files), rel=0.1)
+    assert predicted.tasks == len(files)
 
 
 def test_a_part_costs_its_share():
@@ -41,8 +41,8 @@ def test_a_part_costs_its_share():
 def test_of_many_cells_some_stand_for_the_others(monkeypatch):
     monkeypatch.setattr(costs, "MOST_MEASURED", 4)
     swept = STUDY.replace(horizon=100).sweep("ucb1.c", [i / 10 for i in range(1, 21)])
-    found = costs.predict(swept, ONE)
-    assert (found.cells, found.measured, found.replications) == (21, 3, 21 * 400)
+    predicted = costs.predict(swept, ONE)
+    assert (predicted.cells, predicted.measured, predicted.replications) == (21, 3, 21 * 400)
 
 
 def test_a_dry_run_writes_nothing(bandits, tmp_path):

@@ -1,4 +1,4 @@
-"""An agent that fails is hard to miss from Python, too; commands print what they always did."""
+"""An agent that fails is hard to miss from Python, too; commands show it in their tables."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bandits.runs import start
 from bandits.scheduler.settings import Settings
 from bandits.store import run_folder
 
-SAID = r"^breaks on .* failed: .*out of order.*\. Tables hold only what was finished before"
+WARNING = r"^breaks on .*out of order.*bandits resume"
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def failed(tmp_path):
         horizon=5,
         replications=4,
     )
-    with pytest.warns(FailureWarning, match=SAID) as caught:
+    with pytest.warns(FailureWarning, match=WARNING) as caught:
         start(experiment, tmp_path / "r", Settings("serial"))
     assert [warning.filename for warning in caught] == [__file__], "it names the line that called"
     return tmp_path / "r"
@@ -46,7 +46,7 @@ def failed(tmp_path):
 def test_load_warns_and_the_summary_says_which_row_is_empty_and_why(failed, monkeypatch):
     load(failed)  # says nothing: `start` has said it, and warnings are errors here
     monkeypatch.setattr(run_folder, "_said", set())  # as in another process
-    with pytest.warns(FailureWarning, match=SAID) as caught:
+    with pytest.warns(FailureWarning, match=WARNING) as caught:
         log = load(failed)
     assert caught[0].filename == __file__
     summary = log.summary()
@@ -57,7 +57,7 @@ def test_load_warns_and_the_summary_says_which_row_is_empty_and_why(failed, monk
     assert "failure" not in log.select(["uniform"]).summary()
 
 
-def test_commands_say_what_they_always_did(failed, bandits):
+def test_commands_print_no_warning(failed, bandits):
     shown = bandits("show", failed)
     assert shown.code == 0
     assert shown.err == ""

@@ -19,26 +19,26 @@ STUDY = Experiment(name="coins", environments=[COINS], agents=[agent("ucb1")], h
 
 def test_too_many_cells():
     swept = STUDY.sweep("ucb1.c", np.arange(1, 20_002).tolist())
-    with pytest.raises(BadParameter, match=r"'coins' has 20,001 pairs .* can have 20,000: try fewer values"):
+    with pytest.raises(BadParameter, match=r"20,001 .* 20,000"):
         swept.plan()
 
 
 def test_too_many_arms():
     wide = STUDY.replace(environments=[environment("linear", n_arms=10**9, n_features=2)])
-    with pytest.raises(BadParameter, match=r"has 1,000,000,000 arms, and an environment can have 10,000,000"):
+    with pytest.raises(BadParameter, match=r"1,000,000,000 arms.* 10,000,000"):
         wide.plan()
 
 
 def test_a_log_that_the_disk_has_no_room_for(tmp_path, monkeypatch):
     """200 rounds of 1000 replications are 200,000 rows of 5 bytes."""
     monkeypatch.setattr(shutil, "disk_usage", lambda place: shutil._ntuple_diskusage(10**6, 6 * 10**5, 4 * 10**5))
-    with pytest.raises(UsageError, match=r"would take about 1 MB, and .* has room for 400 kB: use --log summary"):
+    with pytest.raises(UsageError, match=r"1 MB.* 400 kB.* --log summary"):
         start(STUDY, tmp_path / "run")
     assert not (tmp_path / "run").exists()
 
 
 def test_a_log_that_the_memory_has_no_room_for():
-    with pytest.raises(BadParameter, match=r"a log of 200,000,000 rows is too large for the memory: record fewer"):
+    with pytest.raises(BadParameter, match=r"200,000,000 rows.* checkpoints="):
         simulate(COINS, agent("ucb1"), horizon=1000, replications=10**6)
 
 

@@ -10,6 +10,7 @@ from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, UsageError
 from bandits.runs import reopen, resume, start, verify
 from bandits.runs.merge import merge
+from bandits.runs.until_separated import continue_until_separated
 from bandits.scheduler.settings import Settings
 
 STUDY = Experiment(
@@ -63,6 +64,8 @@ def test_a_part_that_was_stopped_goes_on_with_its_own_share(tmp_path):
         resume(part, Settings("serial"))
         assert rows(part).equals(before)
         assert load(part).folder.facts()["status"] == "part"
+    with pytest.raises(RunFolderError, match="bandits merge"):
+        continue_until_separated(part)
 
 
 @pytest.mark.parametrize("what", ["agents", "environments"])
@@ -145,6 +148,12 @@ def test_parts_that_a_changed_plug_in_played_are_refused(bandits, plugin):
     answer = bandits("merge", "part-1", "part-2", "--out", "whole")
     assert answer.code == 2
     assert "different code" in answer.err
+
+
+def test_there_may_be_more_parts_than_replications(bandits):
+    study = ("run", "quickstart", "--smoke", "--only", "ucb1", "--replications", 1, "--backend", "serial")
+    assert [bandits(*study, "--part", f"{k}/2", "--out", k).code for k in (1, 2)] == [0, 0]
+    assert merge(["1", "2"], "whole").missing == 0
 
 
 def test_neural_runs_are_refused(bandits):

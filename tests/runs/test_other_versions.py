@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from bandits import Experiment, agent, environment
-from bandits.runs import continuity, reopen
+from bandits.runs import reopen
+from bandits.scheduler.apart import Apart
 from bandits.simulation.specs import alike
 
 STUDY = """
@@ -109,8 +110,8 @@ def test_a_cell_that_plays_otherwise_names_the_version_that_can_go_on(bandits, s
     )
     answer = bandits("resume", "run", "--replications", 8, *QUIET)
     assert answer.code == 1
-    assert "has changed since run was written: resume it with bandits 0.1.0, or start a new run" in answer.err
-    assert "bandits 0.1.0 began the run: what plays there may have changed" in bandits("verify", "run").out
+    assert "resume it with bandits 0.1.0" in answer.err
+    assert "bandits 0.1.0" in bandits("verify", "run").out
 
 
 def test_a_declaration_that_says_more_than_this_version_knows_is_refused(bandits, study):
@@ -118,7 +119,7 @@ def test_a_declaration_that_says_more_than_this_version_knows_is_refused(bandits
     answer = bandits("resume", "run")
     assert answer.code == 2
     assert "last written by bandits 7.1.0" in answer.err
-    assert "the experiment has 'opponents', which this version does not know" in answer.err
+    assert "'opponents'" in answer.err
     assert bandits("show", "run").code == 0
 
 
@@ -130,19 +131,19 @@ def test_what_else_a_newer_version_has_said_of_a_run_is_kept(bandits, study):
 
 def test_an_unchanged_plug_in_plays_two_replications_again(bandits, study, monkeypatch):
     """One cell of each agent that it brings, and none of those that come with the package."""
-    played = []
-    alike = continuity._plays_alike
+    played, call = [], Apart.__call__
 
-    def watched(folder, job, parts, apart, beside=15):
-        played.append((job.label.split(" on ")[0], len(parts), beside + 1))
-        return alike(folder, job, parts, apart, beside)
+    def watched(apart, what, function, *arguments):
+        if function.__name__ == "replay":
+            played.append((function.__self__.cell.agent.name, 1 + arguments[-1]))
+        return call(apart, what, function, *arguments)
 
     monkeypatch.setattr("bandits.runs.provenance.definitions", list)  # other tests' modules define agents, too
-    monkeypatch.setattr("bandits.runs.continuity._plays_alike", watched)
+    monkeypatch.setattr(Apart, "__call__", watched)
     more = ("--agent", "ucb1", "--sweep", "bernoulli.means=[[0.9,0.4],[0.8,0.4],[0.7,0.4]]")
     assert bandits("run", study, *more, "--out", "several", *QUIET).code == 0
     assert bandits("resume", "several", "--replications", 8, *QUIET).code == 0
-    assert sorted(played) == [("one", 1, 2), ("two(arm=1)", 1, 2)]
+    assert sorted(played) == [("one", 2), ("two", 2)]
 
 
 def test_after_one_look_at_every_cell_the_code_is_known(bandits, study, monkeypatch):

@@ -44,12 +44,12 @@ def _quick(monkeypatch):
 
 
 def test_sequential_halving_spends_its_budget_on_the_better_half(tmp_path):
-    found = tune(STUDY, "energy_distance", 48, out=tmp_path / "tuned", settings=HERE)
-    assert found.best == STUDY.cells()[1]
-    assert found.spent == [6, 18, 6, 18]
+    tuned = tune(STUDY, "energy_distance", 48, out=tmp_path / "tuned", settings=HERE)
+    assert tuned.best == STUDY.cells()[1]
+    assert tuned.spent == [6, 18, 6, 18]
     log = load(tmp_path / "tuned")
     fixed = start(STUDY.replace(replications=18), tmp_path / "fixed", HERE)
-    for ours, theirs, spent in zip(log.trials, load(fixed.place).trials, found.spent, strict=True):
+    for ours, theirs, spent in zip(log.trials, load(fixed.place).trials, tuned.spent, strict=True):
         same = load(fixed.place).values(theirs, "energy_distance")[2][:spent]
         assert log.values(ours, "energy_distance")[2].tolist() == same.tolist()
     with pytest.raises(RunFolderError, match="is not empty"):
@@ -82,9 +82,9 @@ def test_a_search_that_is_repeated_runs_nothing_again(tmp_path, monkeypatch):
 
 def test_an_agent_that_gives_no_answer_finds_the_best_mean(tmp_path):
     """Here every trial ran equally often."""
-    found = tune(STUDY, "energy_distance", 8, agent("thompson_gaussian"), tmp_path / "tuned", HERE)
-    assert found.spent == [2, 2, 2, 2]
-    assert found.best == STUDY.cells()[1]
+    tuned = tune(STUDY, "energy_distance", 8, agent("thompson_gaussian"), tmp_path / "tuned", HERE)
+    assert tuned.spent == [2, 2, 2, 2]
+    assert tuned.best == STUDY.cells()[1]
     with pytest.raises(BadParameter, match="7 replications is too small: thompson_gaussian begins with 8"):
         tune(STUDY, "energy_distance", 7, agent("thompson_gaussian"), settings=HERE)
 
@@ -99,10 +99,10 @@ def test_a_trial_that_fails_or_diverges_is_the_worst(player, tmp_path, monkeypat
             batch.log(step, "energy_distance", math.nan if it.method == "dps" else 1.0)
 
     let_trials(run, monkeypatch)
-    found = tune(STUDY, "energy_distance", 40, agent(player), tmp_path / "tuned", HERE)
-    assert found.best == STUDY.cells()[1]
-    assert found.spent[0] == 0
-    assert {failure.cell for failure in found.run.failures} == {STUDY.cells()[i].key for i in (0, 3)}
+    tuned = tune(STUDY, "energy_distance", 40, agent(player), tmp_path / "tuned", HERE)
+    assert tuned.best == STUDY.cells()[1]
+    assert tuned.spent[0] == 0
+    assert {failure.cell for failure in tuned.run.failures} == {STUDY.cells()[i].key for i in (0, 3)}
     assert load(tmp_path / "tuned").folder.facts()["status"] == "failed"
 
 
@@ -117,9 +117,9 @@ def test_a_trial_that_diverges_now_and_then_is_never_the_best(player, from_repli
         batch.log(1, "energy_distance", torch.where(diverges & (it.method == "dps"), torch.nan, distance))
 
     let_trials(run, monkeypatch)
-    found = tune(STUDY, "energy_distance", 64, agent(player), tmp_path / "tuned", HERE)
-    assert found.spent[2] > from_replication
-    assert found.best != STUDY.cells()[2]
+    tuned = tune(STUDY, "energy_distance", 64, agent(player), tmp_path / "tuned", HERE)
+    assert tuned.spent[2] > from_replication
+    assert tuned.best != STUDY.cells()[2]
 
 
 def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monkeypatch):
@@ -133,8 +133,8 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
     kind = lookup("trial", "restore_mixture").target
     for name, value in {"counts": ("seconds_per_image",), "smaller_is_better": ("seconds_per_image",)}.items():
         monkeypatch.setattr(kind, name, value)
-    found = tune(STUDY, "seconds_per_image", 48, out=tmp_path / "tuned", settings=HERE)
-    assert found.best == STUDY.cells()[0]
+    tuned = tune(STUDY, "seconds_per_image", 48, out=tmp_path / "tuned", settings=HERE)
+    assert tuned.best == STUDY.cells()[0]
     log = load(tmp_path / "tuned")
     (said,) = answers(log, log.comparisons())
     assert said.metric == "seconds_per_image"
@@ -163,18 +163,18 @@ def test_what_cannot_be_tuned_is_refused_before_anything_runs(trials, metric, bu
 
 def test_the_report_says_how_to_search_again(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    found = tune(STUDY, "energy_distance", 16, agent("sequential_halving", keep_samples=True), "tuned", HERE)
+    tuned = tune(STUDY, "energy_distance", 16, agent("sequential_halving", keep_samples=True), "tuned", HERE)
     facts = RunFolder.open("tuned").facts()
     said = dict(commands(facts, "tuned"))
     Path("declaration.json").write_text(json.dumps(facts["experiment"]))
     exec(next(code for what, code in said.items() if "declaration.json" in what), {"__name__": "__main__"})
-    assert [len(load("again").values(trial, "energy_distance")[2]) for trial in load("again").trials] == found.spent
+    assert [len(load("again").values(trial, "energy_distance")[2]) for trial in load("again").trials] == tuned.spent
 
 
 def test_the_command_line_says_who_is_best_and_who_got_how_much(bandits, tmp_path):
     chosen = ("--sweep", "restore_mixture.method=[zero_fill, exact]", "--set", "*.steps=2", "--set", "*.chains=4")
     options = ("--smoke", "--only", "restore_mixture", "--set", "*.operator=box", "--set", "*.options=null", *chosen)
     asked = ("--metric", "energy_distance", "--budget", 8, "--out", tmp_path / "tuned", "--json", "--backend", "serial")
-    found = bandits("tune", "inverse_problems", *options, *asked).json
-    assert "exact" in found["best"]
-    assert sum(found["spent"].values()) == 8
+    tuned = bandits("tune", "inverse_problems", *options, *asked).json
+    assert "exact" in tuned["best"]
+    assert sum(tuned["spent"].values()) == 8

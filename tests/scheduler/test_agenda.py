@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 import pytest
@@ -106,14 +107,14 @@ def test_a_job_that_keeps_ending_its_workers_fails_and_is_forgotten(measuring):
     todo = agenda(A, replications=100)
     if not measuring:
         measured(todo, todo.next(1))
-    told = [todo.settle(died(todo.next(1))) for _ in range(MAX_ATTEMPTS)]
-    assert told[:-1] == [None] * (MAX_ATTEMPTS - 1)
+    settled = [todo.settle(died(todo.next(1))) for _ in range(MAX_ATTEMPTS)]
+    assert settled[:-1] == [None] * (MAX_ATTEMPTS - 1)
     count = 100 if measuring else 20
-    assert told[-1].cause == f"replications 0-{count - 1}: the worker process died 3 times: exit status 9"
+    assert re.fullmatch(f"replications 0-{count - 1}: .* 3 times: exit status 9", settled[-1].cause)
     assert not todo
 
 
-def test_only_the_first_failure_of_a_job_is_news_and_what_was_played_is_kept():
+def test_only_the_first_failure_of_a_job_is_recorded_and_what_was_played_is_kept():
     todo = agenda(A, replications=100)
     measured(todo, todo.next(3))
     first, second, third = (todo.next(3) for _ in range(3))

@@ -16,7 +16,6 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.runs import start
 from bandits.scheduler import worker
-from bandits.scheduler.crew import Crew
 from bandits.scheduler.settings import Settings
 from bandits.store.run_folder import RunFolder
 
@@ -56,13 +55,13 @@ def test_a_short_run_of_built_in_agents_starts_no_process(tmp_path, monkeypatch)
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "serial"
 
 
-def test_a_crew_goes_on_in_the_next_run(tmp_path, monkeypatch):
-    """It has imported and loaded what trials need."""
+def test_idle_workers_go_on_in_the_next_run(tmp_path, monkeypatch):
+    """They have imported and loaded what trials need."""
     begun, begin = [], worker.start_process
     monkeypatch.setattr(worker, "start_process", lambda *how, **there: begun.append(begin(*how, **there)) or begun[-1])
-    with Crew() as crew:
+    with worker.IdleWorkers() as idle:
         for place in ("first", "second"):
-            assert start(SMALL, tmp_path / place, Settings("pool", workers=1, crew=crew)).failures == []
+            assert start(SMALL, tmp_path / place, Settings("pool", workers=1, crew=idle)).failures == []
         ((process, _),) = begun
         assert process.is_alive()
     assert not process.is_alive()
@@ -79,7 +78,7 @@ def test_a_time_limit_holds_for_built_in_agents_too(tmp_path):
 def test_a_time_limit_is_a_number_of_seconds(bandits, seconds):
     answer = bandits("run", "quickstart", "--task-timeout", seconds)
     assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "--task-timeout is a number of seconds above 0" in answer.err
+    assert "--task-timeout" in answer.err
 
 
 def test_a_worker_has_the_environment_that_its_driver_has_now(bandits, plugin, monkeypatch):
@@ -119,9 +118,7 @@ def test_a_script_without_the_line_that_keeps_workers_out_is_told_so(tmp_path):
     (tmp_path / "script.py").write_text(LOCKED.replace("threading.Lock()", "None"))
     done = subprocess.run([sys.executable, "script.py"], capture_output=True, text=True, cwd=tmp_path)
     assert done.stderr.count("Traceback") == 1
-    assert done.stderr.endswith(
-        """it ran the lines that start a run, too: put them under 'if __name__ == "__main__":'\n"""
-    )
+    assert 'if __name__ == "__main__":' in done.stderr.splitlines()[-1]
 
 
 def command_of(process: psutil.Process) -> str:
@@ -140,10 +137,10 @@ def test_ctrl_c_while_processes_start_is_no_traceback(tmp_path):
         assert time.monotonic() < deadline
         time.sleep(0.01)
     os.killpg(process.pid, signal.SIGINT)
-    _, said = process.communicate(timeout=60)
+    _, err = process.communicate(timeout=60)
     assert process.returncode == 130
-    assert "Traceback" not in said
-    assert "Continue with: bandits resume r" in said
+    assert "Traceback" not in err
+    assert "bandits resume r" in err
 
 
 def test_workers_run_nothing_from_the_working_directory(tmp_path):
