@@ -22,7 +22,7 @@ class Nodes:
         environment = os.environ | QUIET | {"RAY_TMPDIR": self._folder.name} | environment
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
         self._process = subprocess.Popen([sys.executable, __file__], env=environment, **pipes)
-        self.address = self._process.stdout.readline().strip()
+        self.pid, self.address = self._process.pid, self._process.stdout.readline().strip()
 
     def __enter__(self) -> Nodes:
         return self
@@ -37,7 +37,11 @@ class Nodes:
 
     def kill(self, number: int) -> None:
         """Take a node away; the head is 0."""
-        self._order(str(number))
+        self._order(f"kill {number}")
+
+    def stop(self, number: int) -> None:
+        """Let a node leave in good order."""
+        self._order(f"stop {number}")
 
     def _order(self, what: str) -> None:
         print(what, file=self._process.stdin, flush=True)
@@ -56,7 +60,8 @@ def serve() -> None:
         if line == "add\n":
             nodes.append(cluster.add_node(**size))
         else:
-            cluster.remove_node(nodes[int(line)], allow_graceful=False)
+            how, number = line.split()
+            cluster.remove_node(nodes[int(number)], allow_graceful=how == "stop")
         print(line, end="", flush=True)
     cluster.shutdown()
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import multiprocessing
 import random
+import shutil
 import signal
 import subprocess
 import sys
@@ -16,11 +17,13 @@ import pyarrow as pa
 import pytest
 from ray_nodes import QUIET, Nodes
 
+from bandits import agent, load_plugin
 from bandits.cli.requests import find_experiment
 from bandits.runs import resume, start
 from bandits.scheduler import agenda
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.simulation.job import SimulationJob
 from bandits.store.run_folder import RunFolder
 
 STUDY = '''
@@ -100,7 +103,7 @@ class Upheaval(SilentProgress):
 
 
 @pytest.mark.parametrize("mode", ["disabled", "token"])
-def test_machines_join_a_cluster_and_are_lost(study, tmp_path, tries, tally, monkeypatch, mode):
+def test_machines_join_a_cluster_leave_and_are_lost(study, tmp_path, tries, tally, monkeypatch, mode):
     """This machine has a token, as Ray leaves one: a cluster may ask for it, or refuse it."""
     if not tries(0, 1):
         pytest.skip("takes a minute: make chaos")
@@ -112,7 +115,7 @@ def test_machines_join_a_cluster_and_are_lost(study, tmp_path, tries, tally, mon
     with Nodes(RAY_AUTH_MODE=mode) as nodes:
         nodes.add()
         settings = Settings(ray_address=nodes.address)
-        moving = Upheaval(nodes.add, lambda: nodes.kill(1), nodes.add, lambda: nodes.kill(2))
+        moving = Upheaval(nodes.add, lambda: nodes.kill(1), nodes.add, lambda: nodes.stop(2))
         run = start(experiment, tmp_path / "moving", settings, moving)
         same = not run.failures and rows(run.place, experiment) == rows(tmp_path / "whole", experiment)
         tally("node lost", same)
@@ -123,6 +126,38 @@ def test_machines_join_a_cluster_and_are_lost(study, tmp_path, tries, tally, mon
     same = rows(beheaded.place, experiment) == rows(tmp_path / "whole", experiment)
     tally("head lost", same)
     assert same
+
+
+RANDOM_AGENT = """
+import numpy as np
+from bandits import register_agent
+
+@register_agent("NAME")
+class Mine:
+    def __init__(self, problem, streams): self.random = streams.agent
+    def act(self, t, context=None): return (self.random.uniform(t) < SHARE).astype(np.int64)
+    def update(self, t, action, feedback): pass
+"""
+
+
+def test_agents_of_plug_ins_and_notebooks_play_on_nodes_that_lack_their_files(study, tmp_path, tries, monkeypatch):
+    if not tries(0, 1):
+        pytest.skip("starts a cluster: make chaos")
+    for name, value in QUIET.items():
+        monkeypatch.setenv(name, value)
+    files = tmp_path / "only here"
+    files.mkdir()
+    (files / "share.py").write_text("SHARE = 0.3")
+    (files / "mine.py").write_text("from share import SHARE" + RANDOM_AGENT.replace("NAME", "of_a_file"))
+    load_plugin(files / "mine.py")
+    exec(RANDOM_AGENT.replace("NAME", "of_a_cell"), {"__name__": "__main__", "SHARE": 0.6})
+    shutil.rmtree(files)
+    experiment = study[1].replace(agents=[agent("of_a_file"), agent("of_a_cell")], replications=2000)
+    with Nodes() as nodes:
+        nodes.add()
+        run = start(experiment, tmp_path / "cluster", Settings(ray_address=nodes.address))
+    assert run.failures == []
+    assert rows(run.place, experiment) == [SimulationJob(cell).run(0, 2000) for cell in experiment.cells()]
 
 
 RAY_PARTS = {"Ray's worker": "ray::execute", "Ray's node": "raylet/raylet", "Ray's head": "gcs/gcs_server"}

@@ -1,0 +1,47 @@
+"""The files of docs/clusters.md, as far as they can be checked without the machines that they are for."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+
+import snippets
+import yaml
+
+from bandits import load
+
+FILES = {block.file: block.text for block in snippets.blocks(snippets.ROOT / "docs/clusters.md")}
+
+
+def test_ray_accepts_the_file_of_its_launcher():
+    """These are the steps of `ray up` before it connects to a machine."""
+    from ray.autoscaler._private.util import prepare_config, validate_config
+
+    config = prepare_config(yaml.safe_load(FILES["machines.yaml"]))
+    validate_config(config)
+    (nodes,) = config["available_node_types"].values()
+    assert nodes["min_workers"] == nodes["max_workers"] == len(config["provider"]["worker_ips"])
+    assert "ssh_private_key" in config["auth"], "without it the head cannot start the others"
+    for role in ("head", "worker"):
+        assert "pip install" in " ".join(config[f"{role}_setup_commands"])
+        assert "ray start" in " ".join(config[f"{role}_start_ray_commands"])
+
+
+def test_the_jobs_for_slurm_lead_to_a_figure_although_one_of_them_never_ran(bandits, tmp_path):
+    """A shell reads the scripts, with the variables that SLURM sets; their commands then run in this process."""
+    (tmp_path / "bandits-env/bin").mkdir(parents=True)
+    (tmp_path / "bandits-env/bin/activate").write_text('bandits() { echo "$@"; }')
+
+    def job(script: str, **slurm: str) -> None:
+        environment = os.environ | {"HOME": str(tmp_path), "SLURM_CPUS_PER_TASK": "1"} | slurm
+        smaller = FILES[script].replace("--replications 2000", "--smoke --only ucb1 --replications 30")
+        lines = subprocess.run(["sh", "-c", smaller], env=environment, capture_output=True, text=True, check=True)
+        for line in lines.stdout.splitlines():
+            assert bandits(*line.split()).code == 0, line
+
+    for number in "13":
+        job("study.sbatch", SLURM_ARRAY_TASK_ID=number, SLURM_ARRAY_TASK_COUNT="3")
+    job("finish.sbatch")
+    assert load("results/whole").summary()["replications"].tolist() == [30, 30]
+    assert (tmp_path / "regret.png").exists()
+    assert (tmp_path / "results/whole/report.html").exists()
