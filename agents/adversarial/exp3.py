@@ -46,5 +46,4 @@ class EXP3(LossEstimator):
         self.eta, self.gamma = default_rate(problem, eta), gamma
 
     def distribution(self, t: int) -> None:
-        """Write the probabilities of round t into ``p``."""
         exponential_weights(self.loss_sum, self.eta, self.gamma, self.p)

@@ -46,5 +46,4 @@ class EXP3IX(LossEstimator):
         self.gamma = self.bias = self.eta / 2.0 if gamma is None else gamma
 
     def distribution(self, t: int) -> None:
-        """Write the probabilities of round t into ``p``."""
         exponential_weights(self.loss_sum, self.eta, 0.0, self.p)

@@ -92,7 +92,6 @@ class EXP3S(DrawnArm):
         self.weight = np.full(self.p.shape, 1.0 / n_arms)
 
     def distribution(self, t: int) -> None:
-        """Write the probabilities of round t into ``p``."""
         np.multiply(self.weight, 1.0 - self.gamma, out=self.p)
         self.p += self.gamma / len(self.p)
 

@@ -107,7 +107,6 @@ class TsallisINF(LossEstimator):
         return (2.0 if self.estimator == "importance" else 4.0) / float(np.sqrt(t))
 
     def distribution(self, t: int) -> None:
-        """Write the probabilities of round t into ``p``."""
         solve(self.loss_sum, self.eta(t), self.z, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

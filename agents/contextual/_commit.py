@@ -50,8 +50,8 @@ class QueryAndCommit:
 
     Attributes:
         arms: The arms to query, (Q,).
-        repeats: How often each, (Q,).
-        reward_sum, received: Sum and number of the rewards of each, (Q, B).
+        repeats: How often each is played, (Q,).
+        reward_sum, received: Sum and number of the rewards of each query, (Q, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, repeats: IntArray) -> None:

@@ -53,8 +53,8 @@ class Lesson(NamedTuple):
         lanes: The lanes, (L,).
         network: Their networks.
         x: Features, (d, n, L).
-        model: Which prediction was wanted, (n, L).
-        reward: What it should have been, (n, L).
+        model: Which prediction each observation belongs to, (n, L).
+        reward: Rewards, (n, L).
     """
 
     lanes: IntArray

@@ -100,5 +100,4 @@ class DLinUCB(LinearPolicy):
         self.models.spreads(x, out)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write every arm's index."""
         self.optimistic(x, self.alpha * self.beta(t), out)

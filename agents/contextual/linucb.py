@@ -77,7 +77,6 @@ class LinUCB(LinearPolicy):
         return max(scale, min(1.0, math.sqrt(self.models.ridge) * parameter_length(problem, None)))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write every arm's index."""
         self.optimistic(x, self.alpha * (self.noise.level if self.noise else 1.0), out)
 
 

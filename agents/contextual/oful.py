@@ -87,5 +87,4 @@ class OFUL(LinearPolicy):
         return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write every arm's index."""
         self.optimistic(x, self.beta(t), out)

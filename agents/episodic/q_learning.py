@@ -24,12 +24,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import argmax, kernel, log, place
+from bandits.numerics.kernels import kernel, log, place
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
+from .._policy import ScorePolicy
 from ._tabular import find_state, states_of
 
 __all__ = ["QLearning"]
@@ -51,7 +52,7 @@ def learn(
 
 
 @register_agent("q_learning", source="Jin et al. (2018), Alg. 1")
-class QLearning:
+class QLearning(ScorePolicy):
     """Learns the value of every action in every state, without a model.
 
     Args:
@@ -68,22 +69,22 @@ class QLearning:
         n_states, episode = states_of(problem)
         check_at_least("c", c, 0)
         check_within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
+        super().__init__(problem, streams)
         size = streams.size
         self.c, self.epsilon, self._stream = c, epsilon, streams.agent
         self.plays = np.zeros((episode, n_states, problem.n_arms, size))
         self.values = np.full_like(self.plays, episode if c > 0.0 else 0.0)
         self._lane, self._state = np.arange(size), np.zeros(size, dtype=np.int64)
         self._before, self._reward = np.zeros((2, size), dtype=np.int64), np.zeros(size)
-        self._action, self._best = np.zeros(size, dtype=np.int64), np.zeros(size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         find_state(context, self._state)
         here = self.values[(t - 1) % len(self.values), self._state, :, self._lane]  # (B, K)
-        argmax(np.ascontiguousarray(here.T), self._action, self._best)
+        action = self.largest(t, np.ascontiguousarray(here.T))
         if self.epsilon:
             explores, which = self._stream.uniforms(t, 2)
-            self._action[:] = np.where(explores < self.epsilon, which * here.shape[1], self._action)
-        return self._action
+            action[:] = np.where(explores < self.epsilon, which * here.shape[1], action)
+        return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Learn from the last round, whose next state is known now, and from this one where the episode ends."""

@@ -55,7 +55,6 @@ class PBMUCB(ListPolicy):
         return self._best(t, np.where(self.seen > 0.0, self.total / looked + width, HUGE))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from a list (M, B)."""
         super().update(t, action, feedback)
         assert feedback.observations is not None  # lists have them
         place, lane = np.nonzero(~np.isnan(feedback.observations))

@@ -127,8 +127,8 @@ class ActiveArms(Family):
 
     Attributes:
         arms: The active arms in the order of the list, int64, shape (N, A, B).
-        pulls, reward_sum, width: Of the arm in each slot: plays, sum of rewards, and 1 / sqrt(plays), which is huge
-            before the first, each (N, A, B).
+        pulls, reward_sum, width: Plays, sum of rewards and 1 / sqrt(plays) of the arm in each slot, (N, A, B).
+            The width is huge before the first play.
     """
 
     plays_population = True

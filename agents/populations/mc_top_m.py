@@ -37,7 +37,7 @@ class MCTopM:
     """Players who collide until each has a good arm of its own.
 
     Attributes:
-        pulls, reward_sum: Of each arm and player, in rounds in which it met nobody, (K, N, B).
+        pulls, reward_sum: Plays and rewards of each arm and player, in rounds in which it met nobody, (K, N, B).
         index: Indices of the last round, (K, N, B).
         arm: Where each player is, (N, B).
         seated, met: Whether it has a seat, and has just met somebody, (N, B).

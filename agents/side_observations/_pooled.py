@@ -65,6 +65,24 @@ class SideInformation:
             seen |= self.sees[arm]
         return cover
 
+    def covering_plays(self) -> FloatArray:
+        """Fractional plays ``z >= 0`` of least sum that show every visible arm at least once, shape (K,).
+
+            min sum of z[i]    such that    sum of z[i] over the i that see j >= 1    for every visible j
+
+        The least sum is the fractional domination number of the graph: 1 for a star, the number of cliques for disjoint
+        cliques, n / 3 for a cycle of n arms. The optimum may not be unique; then z is the solver's choice.
+        """
+        from scipy.optimize import linprog
+
+        if not self.visible.any():
+            return np.zeros(len(self.sees))
+        seen_by = self.sees.T[self.visible].astype(np.float64)
+        solution = linprog(np.ones(len(self.sees)), A_ub=-seen_by, b_ub=-np.ones(len(seen_by)))
+        assert solution.success, solution.message  # z = 1 is feasible, and 0 a bound
+        plays: FloatArray = np.round(solution.x, 12)
+        return plays
+
 
 def _sigma(problem: Problem) -> FloatArray:
     if problem.observation_sd is not None:

@@ -25,7 +25,6 @@ from bandits.registry import register_agent
 
 from .._checks import check_positive
 from ..stochastic._index import Tie
-from ._cover import covering_plays
 from ._pooled import PooledPolicy
 
 __all__ = ["EpsilonGreedyLP"]
@@ -61,7 +60,7 @@ class EpsilonGreedyLP(PooledPolicy):
         check_positive("d", d, "it is a lower bound on the smallest gap")
         check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams, tie=tie)
-        plays = covering_plays(self.side.sees)
+        plays = self.side.covering_plays()
         total = float(plays.sum())
         self.cover_plays, self._slope = plays, c * total / (d * d)
         self._cumulative = np.cumsum(plays) / total if total > 0 else np.ones(self.n_arms)

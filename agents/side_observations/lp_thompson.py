@@ -16,9 +16,9 @@ Without side information the only arm that sees a is a: this is Gaussian Thompso
 has to be paid for: this is greedy play. In between, exploration stops at the pace of the posterior, which needs no
 certificate, and is bought where the program finds it cheapest, which Thompson sampling never does.
 
-No guarantee is proved. It was kept because on each of the 18 worked instances its mean regret is within 10 % of the
-better of LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times it (a star whose best
-arm is a leaf, at 1e3), mostly below both. The experiment ``worked_instances`` measures that anew.
+No guarantee is proved. On each of the 18 worked instances its mean regret is within 10 % of the better of LP tracking
+and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times it (a star whose best arm is a leaf, at 1e3),
+mostly below both. The experiment ``worked_instances`` measures that.
 
 References:
     [1] Combes, Magureanu and Proutiere, "Minimal Exploration in Structured Stochastic Bandits", NeurIPS 2017 (tracking

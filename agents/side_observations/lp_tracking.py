@@ -43,7 +43,7 @@ __all__ = ["LPTracking"]
 
 
 @kernel
-def test_pairs(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
+def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
     """Likelihood-ratio test of each lane's leader against every other arm: whether it passes all, (B,)."""
     leader_mean, leader_variance = np.empty(leader.size), np.empty(leader.size)
     certain = np.ones(leader.size, np.bool_)
@@ -88,5 +88,4 @@ class LPTracking(TrackingPolicy):
         return log_t + self.c * log(max(log_t, 1.0))
 
     def certify(self, budget: float, leader: IntArray) -> BoolArray:
-        """Where the leader is separated from every other arm, (B,)."""
-        return test_pairs(budget, self.mean, self.width, leader)
+        return separated(budget, self.mean, self.width, leader)

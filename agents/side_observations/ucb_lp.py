@@ -34,7 +34,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive, known_horizon
-from ._cover import covering_plays
 from ._pooled import PooledPolicy
 
 __all__ = ["UCBLP"]
@@ -109,7 +108,7 @@ class UCBLP(PooledPolicy):
         check_positive("scale", scale, "it is the noise level of one number")
         super().__init__(problem, streams)
         side = self.side
-        self.cover_plays = covering_plays(side.sees)
+        self.cover_plays = side.covering_plays()
         largest = float(np.max(side.sigma, where=side.sees, initial=0.0)) if scale is None else scale
         self._phases = phase_table(horizon, largest, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)

@@ -35,7 +35,7 @@ __all__ = ["WGS"]
 
 
 @kernel
-def test_each(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
+def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
     """Whether each arm, and the leader, was seen well enough for its gap, (B,)."""
     leader_mean, least_gap = np.empty(leader.size), np.full(leader.size, math.inf)
     certain = np.ones(leader.size, np.bool_)
@@ -75,9 +75,7 @@ class WGS(TrackingPolicy):
         self.alpha = alpha
 
     def budget(self, t: int) -> float:
-        """Plays per unit of the allocation in round t."""
         return 4.0 * self.alpha * log(float(t))
 
     def certify(self, budget: float, leader: IntArray) -> BoolArray:
-        """Where every arm was seen well enough, (B,)."""
-        return test_each(budget, self.mean, self.width, leader)
+        return seen_enough(budget, self.mean, self.width, leader)

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel
+from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.protocol import FloatArray
 
 __all__ = ["in_box", "least_norm", "residual_sum"]
@@ -68,10 +68,8 @@ def least_norm(gram: FloatArray, moment: FloatArray, work: FloatArray, out: Floa
     """Write the shortest solution of ``gram out = moment``: gram (m, m) is kept, work is (2, m, m)."""
     m = moment.size
     matrix, vectors = work[0], work[1]
-    for i in range(m):
-        for j in range(m):
-            matrix[i, j] = gram[i, j]
-        out[i] = 0.0
+    copy_matrix(gram, matrix)
+    out.fill(0.0)
     _diagonalise(matrix, vectors)
     largest = 0.0
     for i in range(m):

@@ -44,11 +44,12 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import argmax, inner_products, kernel, log
+from bandits.numerics.kernels import inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._policy import ScorePolicy
 from ..adversarial._adversarial import draw
 from ..contextual._context import scalar_context
 from ..contextual.squarecb import inverse_gap_weights
@@ -172,7 +173,7 @@ def learn(
 
 
 @register_agent("chebcb", source="Khodak, Chow, Balcan and Talwalkar (2024), ChebCB and its code")
-class ChebCB:
+class ChebCB(ScorePolicy):
     """SquareCB on Chebyshev polynomials of a scalar context, for rewards in a known interval.
 
     Args:
@@ -199,6 +200,7 @@ class ChebCB:
         self._low, self._high = scalar_context(problem)
         if problem.reward_range is None:
             raise UnsupportedProblem("needs rewards in a known interval, got none: costs are measured from its end")
+        super().__init__(problem, streams)
         self._top = problem.reward_range[1]
         n_arms, size, m = problem.n_arms, streams.size, features
         self._from_zero, self._as_code = least == "zero", residual == "code"
@@ -212,15 +214,12 @@ class ChebCB:
         self.sums, self.residual = np.zeros((n_arms, 2, size)), np.zeros((n_arms, size))
         self.state = np.zeros((7, size))
         self.state[1] = np.inf
-        self._action, self._best = np.empty(size, dtype=np.int64), np.empty(size, dtype=np.int64)
-        self._reward, self._best_reward = np.empty((n_arms, size)), np.empty(size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         chebyshev(context[0], self._low, self._high, self._features)
         inner_products(self.theta.swapaxes(0, 1), self._features[:, None], self._prediction)
-        np.negative(self._prediction, out=self._reward)
-        argmax(self._reward, self._best, self._best_reward)
-        inverse_gap_weights(self._reward, self.eta, self._best, self._best_reward, self.p)
+        reward = -self._prediction
+        inverse_gap_weights(reward, self.eta, self.largest(t, reward), self._best, self.p)
         draw(self.p, self._stream.uniform(t), self._action)
         return self._action
 

@@ -42,7 +42,6 @@ class FixedOmega:
         self._action = np.full(streams.size, arm, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose the arm: int64, shape (B,)."""
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -162,7 +162,7 @@ def directed(
         shapes: Parameters of Beta posteriors, (2, K, B); 0 for normal ones.
         precision: What playing an arm (row) shows of each, as one over the variance of the noise, (K, K).
         uniform: A random number for each lane, (B,).
-        action: Written: the choice, (B,).
+        action: Where to write the arms, (B,).
     """
     gain = np.empty(means.shape[0])
     for b in range(action.size):

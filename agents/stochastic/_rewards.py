@@ -92,10 +92,8 @@ def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
 
 def twice_sub_gaussian(problem: Problem, scale: float | None) -> FloatArray:
     """Scale of each arm, shape (K,): as given, else twice the known noise level, else the interval's width."""
-    if scale is None:
-        return 2.0 * noise_scale(problem, None)
     check_positive("scale", scale, "it is twice the rewards' sub-Gaussian constant")
-    return np.full(problem.n_arms, float(scale))
+    return 2.0 * noise_scale(problem, None) if scale is None else np.full(problem.n_arms, float(scale))
 
 
 _USUAL = (0.99, 2.0)  # widths for clicks, clicks less a cost, and rewards between -1 and 1
@@ -116,7 +114,7 @@ class NoiseLevel:
 
     Attributes:
         level: One number, or one for each replication, (B,), where it is learnt.
-        learnt: Whether it is.
+        learnt: Whether the level is learnt.
         ridge: Lambda of the model; the model sets it.
         first, count, mean, squares: First reward of each replication, number and mean of all so far, and the sum of
             their squared distances from the mean, (B,).

@@ -54,7 +54,6 @@ class Softmax(IndexPolicy):
         self._stream, self._width = streams.agent, np.full_like(self.mean, temperature)
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write the perturbed means."""
         perturb(self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
 
 
@@ -71,6 +70,5 @@ class BoltzmannGumbel(IndexPolicy):
         self._stream, self._scale = streams.agent, noise_scale(problem, scale)[:, None]
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write the perturbed means."""
         width = self._scale / np.sqrt(np.maximum(self.pulls, 1.0))
         perturb(self.mean, width, self._stream.exponentials(t, self.mean.shape[0]), out)

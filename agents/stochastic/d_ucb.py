@@ -123,7 +123,6 @@ class DUCB(IndexPolicy):
         self.latest = np.zeros(streams.size, dtype=np.int64)  # round of the latest reward
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         indices(self.total, self.pulls, self.rounds, self.scale, self.xi, out)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -133,8 +132,8 @@ class DUCB(IndexPolicy):
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:
     """Gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
     check_at_least("changes", changes, 1, "where nothing changes play ucb1 or thompson_beta")
+    check_within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4")
     if gamma is not None:
-        check_within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4")
         return gamma
     horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - math.sqrt(changes / horizon) / 4.0

@@ -120,7 +120,6 @@ class DelayedUCB(IndexPolicy):
         self._unplayed = 0  # the index itself puts them first
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         write_index(self.mean, self.pulls, self.outstanding.plays, self.scale, math.sqrt(self.c * log(t)), out)
 
     def played(self, t: int, action: IntArray) -> None:

@@ -78,5 +78,4 @@ class DiscountedThompson(ScorePolicy):
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards one after the other: see `IndexPolicy`."""
         learn(self.reward_sum, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)

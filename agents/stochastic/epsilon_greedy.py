@@ -76,7 +76,6 @@ class EpsilonGreedy(IndexPolicy):
         return self._fixed if self._slope is None else min(1.0, self._slope / t)
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write the means."""
         out[:] = self.mean
 
     def act(self, t: int, context: Any = None) -> IntArray:

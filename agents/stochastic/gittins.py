@@ -102,5 +102,4 @@ class Gittins(CountingPolicy):
         self._unplayed = 0  # arms that were never played have an index, too
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         look_up(self.reward_sum, self.pulls, *self._prior, self._table, out)

@@ -228,7 +228,6 @@ class GLRKLUCB(IndexPolicy):
         self.known, self._bound = nothing_known(n, streams.size), np.empty(n)
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         indices(self.mean, self.pulls, self.forgotten, *self._weights, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -76,7 +76,6 @@ class GPEI(ImprovingPolicy):
         self.tried = zeros((problem.n_arms, streams.size))
 
     def score(self, t: int, out: FloatArray) -> None:
-        """Replace the means."""
         write_improvements(self.root, self.tried, out)
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:

@@ -55,5 +55,4 @@ class GPKG(ImprovingPolicy):
     """The knowledge gradient: what a reward is worth for the final choice, where similar arms have similar means."""
 
     def score(self, t: int, out: FloatArray) -> None:
-        """Replace the means."""
         write_rises(self.root, self._noise, out)

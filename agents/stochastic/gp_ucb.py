@@ -122,7 +122,7 @@ class SmoothPolicy(ScorePolicy):
             interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
 
     Attributes:
-        mean: Of the posterior, shape (K, B).
+        mean: Mean of the posterior, shape (K, B).
         root: A square root of its covariance, shape (K, K, B).
     """
 
@@ -250,7 +250,6 @@ class GPUCB(SmoothPolicy):
         self.c, self.delta = c, delta
 
     def score(self, t: int, out: FloatArray) -> None:
-        """Add the widths."""
         beta = 2.0 * log(self._problem.n_arms * t * t * math.pi**2 / (6.0 * self.delta))
         add_widths(self.root, self.c * math.sqrt(beta), out)
 

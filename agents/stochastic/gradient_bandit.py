@@ -60,7 +60,6 @@ class GradientBandit(DrawnArm):
         self.baseline, self.count = np.zeros(streams.size), np.zeros(streams.size)
 
     def distribution(self, t: int) -> None:
-        """Write the probabilities of round t into ``p``."""
         exponential_weights(self.cost, 1.0, 0.0, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

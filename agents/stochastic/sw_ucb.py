@@ -136,7 +136,6 @@ class SWUCB(IndexPolicy):
         self.oldest, self.held = np.zeros((2, streams.size), dtype=np.int64)
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         indices(self.mean, self.width, self.scale * math.sqrt(self.xi * log(min(t, self.window))), out)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
