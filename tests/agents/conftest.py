@@ -61,3 +61,21 @@ def plays_by_what_has_arrived() -> Callable[..., None]:
             it.update(t, action, Feedback(reward, np.zeros(size)))
 
     return check
+
+
+@pytest.fixture
+def regret_after_a_change() -> Callable[..., float]:
+    """Mean pseudo-regret when the worse of two Bernoulli arms becomes the better one, half-way."""
+
+    def play(cls, horizon=4000, size=100, **parameters):
+        rng = np.random.default_rng(6)
+        it = cls(Problem(n_arms=2, reward_range=(0.0, 1.0), horizon=horizon), Streams(0, size), **parameters)
+        regret = np.zeros(size)
+        for t in range(1, horizon + 1):
+            means = np.array([0.5, 0.1] if t <= horizon // 2 else [0.5, 0.9])
+            action = it.act(t)
+            regret += means.max() - means[action]
+            it.update(t, action, Feedback((rng.random(size) < means[action]).astype(float), regret))
+        return regret.mean()
+
+    return play

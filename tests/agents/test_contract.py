@@ -35,7 +35,7 @@ ENVIRONMENTS = [
     for parameters in getattr(entry.target, "examples", ())
 ]
 
-# Where formulas divide by zero, take logarithms of it, or overflow: no agent may answer with a warning or no arm.
+# Where formulas divide by zero, take logarithms of it, or overflow: no agent may give a warning or no arm.
 MANY = [0.1 + 0.01 * k for k in range(HORIZON + 15)]  # more arms than rounds
 EXTREMES = [
     environment("preferred_episodes", transitions=[[[1.0]]], rewards=[[0.5]], episode=2),
@@ -80,25 +80,32 @@ EXTREMES = [
 ]
 
 
-def has_one_arm(spec: Spec) -> bool:
+_OFFERED = {}  # by the id of a spec, with the spec, so that no other one gets this id
+
+
+def offered(env: Spec):
+    """The environment, built once: agents look at it and do not play."""
+    if id(env) not in _OFFERED:
+        _OFFERED[id(env)] = env, cell_of(env, agent("uniform")).build_environment(Streams(SEED, 2))
+    return _OFFERED[id(env)][1]
+
+
+def has_one_arm(env: Spec) -> bool:
     """Beside that which skips a round, where there is a budget."""
-    problem = spec.build(Streams(SEED, 2)).problem
+    problem = offered(env).problem
     return problem.n_arms == (1 if problem.budgets is None else 2)
 
 
-SINGLE = [spec for spec in (*EXTREMES, *ENVIRONMENTS) if has_one_arm(spec)]
-
-
-OFFERED = {}  # environments by label: agents look at them and do not play
+SINGLE = [env for env in (*EXTREMES, *ENVIRONMENTS) if has_one_arm(env)]
 
 
 def can_play(cell: Cell, declines: tuple[type[Exception], ...] = (UnsupportedProblem,)) -> bool:
     """False if the agent declines; one that breaks in another way counts as playing, so that the tests show it."""
-    label = cell.environment.full_label
-    if label not in OFFERED:
-        OFFERED[label] = cell.build_environment(Streams(SEED, 2))
+    env, learns_from = offered(cell.environment), registry.lookup("agent", cell.agent.name).abilities.learns_from
+    if learns_from and env.problem.feedback not in learns_from:
+        return False  # the engine takes long to word this refusal: it looks for all agents that can
     try:
-        cell.build_agent(OFFERED[label], Streams(SEED, 2))
+        cell.build_agent(env, Streams(SEED, 2))
     except declines:
         return False
     except Exception:  # whatever breaks is not hidden: the tests that play the pair meet it again
@@ -125,7 +132,7 @@ def is_choice(hint) -> bool:
 
 
 def shows_context(env: Spec) -> bool:
-    return env.build(Streams(SEED, 2)).problem.context is not None
+    return offered(env).problem.context is not None
 
 
 PLAIN = [env for env in ENVIRONMENTS if not shows_context(env)]
@@ -135,8 +142,8 @@ CONTEXTUAL = [env for env in ENVIRONMENTS if shows_context(env)]
 def cells_of(spec: Spec, declines: tuple[type[Exception], ...] = (UnsupportedProblem,)) -> list[Cell]:
     """Where the agent plays; if that is also without a context, then of those with one only the first."""
     plain = [c for env in PLAIN if can_play(c := cell_of(env, spec), declines)]
-    contextual = [c for env in CONTEXTUAL if can_play(c := cell_of(env, spec), declines)]
-    return plain + contextual[:1] if plain else contextual
+    contextual = (c for env in CONTEXTUAL if can_play(c := cell_of(env, spec), declines))
+    return [*plain, *itertools.islice(contextual, 1 if plain else None)]
 
 
 def one_of_each(cells: list[Cell]) -> list[Cell]:
@@ -247,7 +254,7 @@ def test_it_plays_valid_arms_where_formulas_degenerate(entry: Entry):
 def plays_valid_arms(cell: Cell):
     log = SimulationJob(cell, 5).run(0, 5)
     assert log.equals(SimulationJob(cell, 3).run(0, 5)), cell.label
-    problem = OFFERED[cell.environment.full_label].problem
+    problem = offered(cell.environment).problem
     at_once = problem.n_learners or problem.n_places or 1
     rounds = log["samples" if "samples" in log.column_names else "t"]  # an agent that has answered stops
     assert (np.array(log["pulls"].to_pylist()).sum(axis=1) == at_once * rounds.to_numpy()).all(), cell.label

@@ -69,20 +69,7 @@ def test_the_default_discount_is_the_formula():
         gamma(4, 64)
 
 
-def regret_after_a_change(cls, horizon=4000, size=100, **parameters):
-    """Mean pseudo-regret when the worse of two Bernoulli arms becomes the better one, half-way."""
-    rng = np.random.default_rng(6)
-    it = cls(Problem(n_arms=2, reward_range=UNIT, horizon=horizon), Streams(0, size), **parameters)
-    regret = np.zeros(size)
-    for t in range(1, horizon + 1):
-        means = np.array([0.5, 0.1] if t <= horizon // 2 else [0.5, 0.9])
-        action = it.act(t)
-        regret += means.max() - means[action]
-        it.update(t, action, Feedback((rng.random(size) < means[action]).astype(float), regret))
-    return regret.mean()
-
-
-def test_forgetting_pays_when_the_means_change():
+def test_forgetting_pays_when_the_means_change(regret_after_a_change):
     """With xi = 0.15, whose bonus equals that of SW-UCB: at the default, exploration is most of the regret."""
     regret = regret_after_a_change(DUCB, xi=0.15)
     assert regret < 0.5 * regret_after_a_change(DUCB, xi=0.15, gamma=1.0), "a discount that never forgets"

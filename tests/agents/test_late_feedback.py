@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
+from functools import cache
 
 import numpy as np
 import pytest
@@ -37,25 +39,28 @@ def last_resort(env) -> tuple[bool, bool]:
 
 ENVIRONMENTS.sort(key=last_resort)
 POPULATIONS = [env for env in ENVIRONMENTS if env.build(Streams(SEED, 2)).problem.n_learners is not None]
+SINGLE_LEARNERS = [env for env in ENVIRONMENTS if env not in POPULATIONS]
 
 every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
 
 
-def cells_of(name: str, **late) -> list[Cell]:
+@cache
+def plain_cells(name: str) -> list[Cell]:
     """Each example of the agent on the first environment that it can play."""
     cells, target = [], registry.lookup("agent", name).target
+    environments = POPULATIONS if getattr(target, "plays_population", False) else SINGLE_LEARNERS
     for parameters in getattr(target, "examples", ({},)):
-        for env in ENVIRONMENTS:
-            if (env in POPULATIONS) != getattr(target, "plays_population", False):
-                continue
-            cell = Cell(env.with_parameters(**late), agent(name, **parameters), SEED, (HORIZON,), 40)
-            try:
+        for env in environments:
+            cell = Cell(env, agent(name, **parameters), SEED, (HORIZON,), 40)
+            with suppress(UnsupportedProblem):
                 build(cell, 2)
-            except UnsupportedProblem:
-                continue
-            cells.append(cell)
-            break
+                cells.append(cell)
+                break
     return cells
+
+
+def cells_of(name: str, **late) -> list[Cell]:
+    return [replace(cell, environment=cell.environment.with_parameters(**late)) for cell in plain_cells(name)]
 
 
 def build(cell: Cell, size: int, first: int = 0):
@@ -132,7 +137,7 @@ def test_it_plays_on_with_rewards_that_are_late_or_missing(entry):
     problem = cells_of(entry.name)[0].build_environment(Streams(SEED, 2)).problem
     if any(reason is not None for reason in (problem.n_learners, problem.episode, problem.budgets)):
         with pytest.raises(BadParameter, match="cannot be late"):
-            cells_of(entry.name, missing=0.2)
+            build(cells_of(entry.name, missing=0.2)[0], 2)
         return
     for cell in cells_of(entry.name, delay="exponential:5", missing=0.2, batch_every=2):
 
