@@ -118,7 +118,7 @@ class FixedConfidence(Identifier):
     """Stops as soon as its answer is right with a given probability.
 
     Args:
-        delta: Largest probability of a wrong answer.
+        delta: Largest probability of a wrong answer. With the "practical" threshold, this has no proof.
         threshold: When to stop: the "proved" rule, or the "practical" one, which takes far fewer samples.
     """
 

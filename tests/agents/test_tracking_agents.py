@@ -13,7 +13,8 @@ from scipy import stats
 from bandits import Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 from bandits.experiments import WORKED_INSTANCES as INSTANCES
-from bandits.simulation.cell import Cell
+from bandits.simulation.arrivals import Arrivals
+from bandits.simulation.late import Late
 from bandits.theory.information_lp import lower_bound
 
 INF = math.inf
@@ -122,13 +123,13 @@ def test_it_plays_what_the_rule_says_of_the_whole_record(rule, instance, rounds)
 @pytest.mark.parametrize(("name", "instance", "rounds"), [("lp_tracking", "E2", 1000), ("ossb", "E3", 200)])
 def test_a_round_of_exploration_counts_once_when_its_reward_is_late(name, instance, rounds):
     """All that a round was is known again when its reward arrives, twenty rounds together."""
-    cell = Cell(INSTANCES[instance].with_parameters(batch_every=20), agent(name), 5, (rounds,), 4)
-    env = cell.build_environment(Streams(5, 4))
-    late = cell.build_agent(env, Streams(5, 4))
-    player, explored = late._agent, np.zeros(4)
+    env = INSTANCES[instance].build(Streams(5, 4))
+    player, explored = agent(name).build(env.problem, Streams(5, 4)), np.zeros(4)
+    late = Late(player, env.problem, Arrivals(batch_every=20), Streams(5, 4), rounds)
+    (explores,) = player.remembers  # the name of an array that is 1 where the round explores
     for t in range(1, rounds + 1):
         action = late.act(t)
-        explored += player._exploring
+        explored += getattr(player, explores)
         late.update(t, action, env.step(t, action))
     assert 0 < explored.min() < rounds
     assert (player.explored == explored).all()
