@@ -36,7 +36,7 @@ class Absence:
         """What the agent would choose in round t without these arms; it learns nothing of it.
 
         Raises:
-            BadParameter: They are no arms, or all of them.
+            BadParameter: ``absent`` names something that is no arm, or all arms.
         """
         listed, n_arms = np.atleast_1d(np.array([*absent])), len(self._away)
         if not {*listed.tolist()} <= {*range(n_arms)} or len({*listed.tolist()}) == n_arms:
@@ -60,7 +60,7 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     if not isinstance(n_arms, int | np.integer) or n_arms <= problem.n_arms:
         raise BadParameter(f"there are {problem.n_arms} arms: give a larger number, got {n_arms!r}")
     context = problem.context
-    for name in ("observation_sd", "arm_values", "n_options", "lists", "prices", "budgets"):
+    for name in ("observation_sd", "arm_values", "arm_groups", "n_options", "lists", "prices", "budgets"):
         if getattr(problem, name) is not None:
             raise BadParameter(f"the problem says {name} of its arms: declare a new one, with those of all arms")
     if context is not None and context.features is not None:

@@ -94,3 +94,20 @@ def test_a_reward_that_was_late_is_learnt_after_an_arm_has_come(knowledge_of):
 def test_what_is_not_known_of_a_new_arm_is_said(problem, n_arms, message):
     with pytest.raises(BadParameter, match=message):
         Policy(agent("ucb1"), problem).with_arms(n_arms)
+
+
+def test_the_groups_of_the_arms_reach_the_agent_and_the_file(tmp_path):
+    """gp_cdpp spreads its choices over the groups, so it chooses otherwise without them."""
+    rng = np.random.default_rng(0)
+    known = {"n_arms": 40, "reward_range": (0.0, 1.0), "arm_values": rng.normal(size=(40, 2))}
+    groups = rng.integers(3, size=40)
+    Policy(agent("gp_cdpp"), Problem(**known, arm_groups=groups)).save(tmp_path / "groups.npz")
+    policies = Policy.load(tmp_path / "groups.npz"), Policy(agent("gp_cdpp"), Problem(**known))
+    assert policies[0].problem.arm_groups.tolist() == groups.tolist()
+    shown = [], []
+    for policy, arms in zip(policies, shown, strict=True):
+        for _ in range(15):
+            t, arm = policy.act(absent=arms)
+            policy.update(t, float(arm % 2))
+            arms.append(arm)
+    assert shown[0] != shown[1]
