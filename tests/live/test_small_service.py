@@ -13,7 +13,7 @@ SERVICE = """
 import sys
 
 class Missing:
-    "As if nothing else were installed that `pip install bandits-engine` brings."
+    "As if nothing else were installed that the package depends on."
     def find_spec(self, name, path=None, target=None):
         if name.partition(".")[0] in {LEFT_OUT}:
             raise ModuleNotFoundError(name)
@@ -28,7 +28,18 @@ for file in sys.argv[1:]:
     policy.probabilities(CONTEXT if "linucb" in file else None)
     policy.save(file)
 """
-LEFT_OUT = {"cvxpy", "ray", "cloudpickle", "pandas", "pyarrow", "matplotlib", "typer", "rich"}
+LEFT_OUT = {
+    "cvxpy",
+    "ray",
+    "cloudpickle",
+    "pandas",
+    "pyarrow",
+    "matplotlib",
+    "typer",
+    "rich",
+    "chardet",
+    "python_calamine",
+}
 
 
 def test_a_policy_goes_live_with_three_libraries(tmp_path):
