@@ -74,6 +74,7 @@ class ClickModel(DrawnRows):
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         if not log.clicks:
             raise ValueError(f"{data}: column '{reward}' has other values than 0 and 1, and the simulator draws clicks")
+        self.note = " ".join(filter(None, (self.note, log.note)))
         super().__init__(streams, len(log.action), features_of(log))
         self._theta, self._noise = fit_rates(log), streams.reward
         self._rates, self._lane = np.empty((len(log.arms), streams.size)), np.arange(streams.size)

@@ -61,10 +61,10 @@ def test_an_agent_gets_the_rewards_of_the_visitors_to_whom_the_log_shows_what_it
     rng = np.random.default_rng(1)
     x, shown = rng.normal(size=500), rng.integers(2, size=500)
     rows = "".join(f"{a},{b},0.5,{int(b == (a > 0))}\n" for a, b in zip(x, shown, strict=True))
-    found = simulate(
+    result = simulate(
         log("x,article,p,click\n" + rows), policy(lambda context: context[0] > -x.mean() / x.std()), horizon=200
     )
-    assert (found.to_pandas(at=200)["reward"] == 200).all()
+    assert (result.to_pandas(at=200)["reward"] == 200).all()
 
 
 def test_unequal_propensities_are_made_up_for(log, policy):
@@ -93,10 +93,10 @@ def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
         noise = ClickLog(
             "noise", rng.normal(size=(1000, 10)), rng.integers(5, size=1000), clicks, np.full(1000, 0.2), tuple("abcde")
         )
-        monkeypatch.setattr(logged, "click_log", lambda *given, noise=noise: noise)
+        monkeypatch.setattr(logged, "click_log", lambda *parameters, noise=noise: noise)
         env = cell.build_environment(Streams(seed, 20))
-        found = play(env, cell.build_agent(env, Streams(seed, 20)), size=20, checkpoints=(150,))
-        gain.append(found["reward"].mean() / (150 * clicks.mean()) - 1)
+        result = play(env, cell.build_agent(env, Streams(seed, 20)), size=20, checkpoints=(150,))
+        gain.append(result["reward"].mean() / (150 * clicks.mean()) - 1)
     assert np.mean(gain) == pytest.approx(0, abs=0.04)
     assert np.std(gain) / np.sqrt(40) < 0.01
 
@@ -137,12 +137,12 @@ def test_columns_become_features_unless_they_cannot_describe_a_visitor(log):
 
 def test_a_log_goes_to_the_package_for_off_policy_evaluation(log):
     """With the keys that obp 0.4.1 documents for `obtain_batch_bandit_feedback`; arm a has p = 0.5 in every row."""
-    given = log(features=["age"]).build(Streams()).bandit_feedback()
-    assert (given["n_rounds"], given["n_actions"], given["position"]) == (400, 2, None)
-    assert given["action"].tolist() == [0, 1] * 200
-    assert given["reward"].tolist() == [1, 0, 0, 0, 0] * 80
-    assert (given["pscore"] == 0.5).all()
-    assert (given["context"].shape, given["action_context"].shape) == ((400, 2), (2, 2))
+    feedback = log(features=["age"]).build(Streams()).bandit_feedback()
+    assert (feedback["n_rounds"], feedback["n_actions"], feedback["position"]) == (400, 2, None)
+    assert feedback["action"].tolist() == [0, 1] * 200
+    assert feedback["reward"].tolist() == [1, 0, 0, 0, 0] * 80
+    assert (feedback["pscore"] == 0.5).all()
+    assert (feedback["context"].shape, feedback["action_context"].shape) == ((400, 2), (2, 2))
 
 
 def test_what_follows_from_a_click_or_has_gaps_does_not_describe_visitors(log):
@@ -183,8 +183,8 @@ def test_columns_of_every_type_describe_visitors(log, tmp_path):
     table["words"], table["category"] = device, pd.Series(device).astype("category")
     table["vector"] = list(rng.normal(size=(400, 3)))
     table.to_parquet(tmp_path / "log.parquet")
-    given = {"data": str(tmp_path / "log.parquet"), "propensity": "equal"}
-    built = environment("logged", **given).build(Streams(1, 2))
+    parameters = {"data": str(tmp_path / "log.parquet"), "propensity": "equal"}
+    built = environment("logged", **parameters).build(Streams(1, 2))
     assert built.about()["features"] == ["hour of when", "weekday of when", "words", "category"]
     assert built.about()["left_out"] == ["vector (a list in every row: name it with --features to use its numbers)"]
     features = built.bandit_feedback()["context"]
@@ -192,7 +192,7 @@ def test_columns_of_every_type_describe_visitors(log, tmp_path):
     assert (features[:, 4:7] == features[:, 7:10]).all()
     night = np.isin(when.hour, (23, 0))  # which are near to each other
     assert features[night, 1].min() > features[~night, 1].max() - 0.2
-    named = environment("logged", **given, features=["vector"]).build(Streams(1, 2))
+    named = environment("logged", **parameters, features=["vector"]).build(Streams(1, 2))
     assert named.bandit_feedback()["context"].shape == (400, 4)
 
 
@@ -237,6 +237,11 @@ def test_a_log_that_is_too_short_for_the_horizon_says_how_long_it_is(log):
 def test_agents_that_look_for_the_best_arm_are_left_out(log):
     with pytest.raises(UsageError, match="looks for the best arm, and nobody knows it here"):
         simulate(log(), agent("track_and_stop"), horizon=10)
+
+
+@pytest.mark.parametrize("name", ["logged", "click_model"])
+def test_what_was_assumed_of_the_file_is_in_the_note(log, name):
+    assert "read 50 % as 0.5" in log(CLICKS.replace("0.5", "50 %"), name=name).build(Streams(1, 2)).note
 
 
 def test_a_simulator_of_clicks_needs_clicks(log):
