@@ -130,15 +130,15 @@ def check_feasible(means, sigma, c, tolerance=1e-9):
 
 def check_certificate(means, sigma):
     """Primal and dual are feasible, of equal value, and complementary."""
-    found, p = lower_bound(means, sigma), precisions(sigma)
-    check_feasible(means, sigma, found.allocation)
+    bound, p = lower_bound(means, sigma), precisions(sigma)
+    check_feasible(means, sigma, bound.allocation)
     best, gap = means.argmax(), means.max() - means
     need = 2 / np.where(np.arange(gap.size) == best, np.delete(gap, best).min(), gap) ** 2
-    assert gap @ found.allocation == pytest.approx(found.value, rel=1e-12, abs=0)
-    assert found.dual @ need == pytest.approx(found.value, rel=1e-8, abs=0)
-    earned = p @ found.dual
+    assert gap @ bound.allocation == pytest.approx(bound.value, rel=1e-12, abs=0)
+    assert bound.dual @ need == pytest.approx(bound.value, rel=1e-8, abs=0)
+    earned = p @ bound.dual
     others = np.arange(gap.size) != best
-    assert (found.dual >= 0).all()
+    assert (bound.dual >= 0).all()
     assert (earned[others] <= gap[others] * (1 + 1e-8)).all()
-    played = found.allocation * gap > 1e-6 * found.value
+    played = bound.allocation * gap > 1e-6 * bound.value
     assert earned[played] == pytest.approx(gap[played], rel=1e-5, abs=0)

@@ -38,7 +38,7 @@ class Number(NamedTuple):
         digits: The digits, with the marks between them.
         exponent: Such as e-3, or nothing.
         unit: A word behind the number, or "%"; money has none.
-        decimal: Its decimal mark, as far as the cell shows it.
+        decimal: The decimal mark, as far as the cell shows it.
         unclear: Whether its one mark may be either.
     """
 

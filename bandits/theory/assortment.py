@@ -11,14 +11,7 @@ import numpy as np
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import kernel
 
-__all__ = ["best_assortment", "chances_to_sell"]
-
-
-def chances_to_sell(attraction: FloatArray, listed: IntArray) -> FloatArray:
-    """Probability that a visitor buys each article of a list: (K, B) and (M, B) to (M, B), 0 at empty places (-1)."""
-    offered = np.where(listed >= 0, np.take_along_axis(attraction, listed, axis=0), 0.0)
-    chances: FloatArray = offered / (1.0 + offered.sum(axis=0))
-    return chances
+__all__ = ["best_assortment"]
 
 
 @kernel

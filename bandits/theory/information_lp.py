@@ -166,8 +166,8 @@ class WarmSimplex:
 
     Attributes:
         solves: Lanes solved so far.
-        restarts: Of these, how many were certified only after a fresh start.
-        rescued: And how many needed HiGHS or exact arithmetic.
+        restarts: How many of these were certified only after a fresh start.
+        rescued: How many of them needed HiGHS or exact arithmetic.
     """
 
     def __init__(self, precision: FloatArray, size: int, *, gap_floor: float = 1e-6, kind: Kind = "lp") -> None:

@@ -44,7 +44,7 @@ def best_plan(value: FloatArray, cost: FloatArray, rate: FloatArray) -> FloatArr
 
     Args:
         value: Mean reward of each arm, (K, B); below 0 counts as 0.
-        cost: What it spends of each resource, on average and at least 0, (D, K, B).
+        cost: What each arm spends of each resource, on average and at least 0, (D, K, B).
         rate: What a round may spend of each, positive, (D, B).
     """
     plan = np.empty_like(value)

@@ -43,7 +43,7 @@ class ClickLog:
         name: Name of the file.
         features: Columns with mean 0 and standard deviation 1, and after them a 1, (n, d); None if there are none.
         action: Number of the arm that was shown, 0..K-1, (n,).
-        reward: What it gave, (n,).
+        reward: Reward of that arm, (n,).
         propensity: Probability with which it was shown, (n,).
         arms: Names of the arms, in order.
         used: Names of the columns that became features.

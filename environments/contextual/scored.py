@@ -37,7 +37,7 @@ class ScoreTable:
     """The columns of a table that `Scored` plays.
 
     Attributes:
-        features: Of the rows, the last one always 1, (n, d); None if there are none.
+        features: Features of the rows, the last one always 1, (n, d); None if there are none.
         scores: Score of each arm in each row, (n, K).
         costs: Cost of each arm in each row, (n, K); None if the table does not say.
         arms: Names of the arms.

@@ -18,11 +18,11 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.theory.assortment import best_assortment, chances_to_sell
+from bandits.theory.assortment import best_assortment
 
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import PRIORS
-from ._places import prices_of
+from ._places import at_places, prices_of
 
 __all__ = ["Assortment"]
 
@@ -61,8 +61,14 @@ class Assortment:
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices, self._noise = worth, streams.reward
         self._best = best_assortment(self._attraction, worth, n_places)
-        self._most = self._brings(self._best, chances_to_sell(self._attraction, self._best))
+        self._most = self._brings(self._best, self._chances(self._best))
         self.problem = Problem(n_arms=len(values), n_places=n_places, prices=worth, reward_range=(0.0, 1.0))
+
+    def _chances(self, action: IntArray) -> FloatArray:
+        """Probability that a visitor buys each article of a list (M, B); 0 at empty places."""
+        offered = at_places(self._attraction, action)
+        chances: FloatArray = offered / (1.0 + offered.sum(axis=0))
+        return chances
 
     def _brings(self, action: IntArray, sold: FloatArray) -> FloatArray:
         """What the articles of a list bring together if each is sold so often: (M, B) both to (B,)."""
@@ -78,7 +84,7 @@ class Assortment:
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a list (M, B): the reward is the price of what was bought, and ``observations`` has a 1 there."""
-        chance = chances_to_sell(self._attraction, action)
+        chance = self._chances(action)
         up_to, draw = np.cumsum(chance, axis=0), self._noise.uniform(t)
         bought = ((draw < up_to) & (draw >= up_to - chance)).astype(np.float64)
         regret = np.maximum(self._most - self._brings(action, chance), 0.0)  # rounding depends on the order

@@ -74,7 +74,7 @@ class Labels:
         data: "spring", which is made, or a table with a row for each item.
         label: Column of the table with the label of every item.
         features: Columns with the numbers that describe an item. Default: all others.
-        side: Of "spring": items along each side of the square.
+        side: Number of items along each side of the square, for "spring".
         sd: Standard deviation of the noise of a label.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.

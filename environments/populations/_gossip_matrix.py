@@ -31,8 +31,8 @@ def gossip_matrix(
     Args:
         network: One of `NETWORKS`, each uniform over neighbours, or N lists of N numbers.
         bandit: The bandit that each learner learns, shape (N,).
-        edge_probability: Of each pair in "erdos_renyi", 0.3 if None; the graph is drawn anew until the learners of
-            each bandit are connected.
+        edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None. The graph is drawn anew until the
+            learners of each bandit are connected.
         seed: Decides the random graph, the same for all replications.
     """
     if edge_probability is not None and network != "erdos_renyi":

@@ -118,9 +118,9 @@ def count_iterations(
 ) -> tuple[IntArray, IntArray, IntArray]:
     """Iterations from x = 0 of every system: omega (K, B) on rhs (n n, B) with ``4 + c`` = diagonal (B,).
 
-    Returns ``count`` and ``solved``, (K, B), and the least count of each lane, (B,). A system that is not solved by the
-    cap has the cap for its count, and ``solved`` 0. With ``best_only``, a system may be given up once it has taken more
-    iterations than another of its lane: its count is then some number above the least. Scratch: delta as in `sweep`,
+    Returns their ``cost`` and ``solved``, (K, B), and the least cost of each lane, (B,). A system that is not solved by
+    the cap costs the cap, and ``solved`` 0. With ``best_only``, a system may be given up once it has taken more
+    iterations than another of its lane: its cost is then some number above the least. Scratch: delta as in `sweep`,
     four rows of n SLOTS numbers, and two of SLOTS.
     """
     n_omegas, size = omega.shape
@@ -128,7 +128,7 @@ def count_iterations(
     keep, step, squares, partial = row[0], row[1], row[2], row[3]
     norm, target = slot[0], slot[1]
     lane, arm, done, last = np.full(SLOTS, -1), np.full(SLOTS, -1), np.full(SLOTS, 0), np.full(SLOTS, NEVER)
-    count, solved, least = np.empty(omega.shape, np.int64), np.empty(omega.shape, np.int64), np.full(size, cap)
+    cost, solved, least = np.empty(omega.shape, np.int64), np.empty(omega.shape, np.int64), np.full(size, cap)
     delta[:] = 0.0
     row[:] = 0.0
     waiting, active = 0, 0
@@ -155,7 +155,7 @@ def count_iterations(
             finished = norm[s] < target[s]
             if finished or done[s] >= last[s]:
                 b, k = lane[s], arm[s]
-                count[k, b], solved[k, b] = done[s] + (1 - finished) * best_only, finished
+                cost[k, b], solved[k, b] = done[s] + (1 - finished) * best_only, finished
                 arm[s] = -1
                 active -= 1
                 for q in range(s, step.size, SLOTS):
@@ -171,10 +171,10 @@ def count_iterations(
             b, k = lane[s], arm[s]
             most = least[b] if best_only else cap
             taken, finished = finish(delta, s, keep[s], step[s], target[s], done[s], most, alone)
-            count[k, b], solved[k, b] = taken + (1 - finished) * best_only, finished
+            cost[k, b], solved[k, b] = taken + (1 - finished) * best_only, finished
             if finished and taken < least[b]:
                 least[b] = taken
-    return count, solved, least
+    return cost, solved, least
 
 
 class SorBatch:
@@ -198,13 +198,13 @@ class SorBatch:
             diagonal: ``4 + c`` of each lane, shape (B,).
             omega: Relaxation parameters, shape (K, B).
         """
-        count, solved, _ = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, False, self._scratch)
-        return count, solved
+        cost, solved, _ = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, False, self._scratch)
+        return cost, solved
 
     def best(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
         """Least count of each lane, and the lowest row of omega that attains it: int64 (B,)."""
-        count, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
-        return least, count.argmin(axis=0)
+        cost, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
+        return least, cost.argmin(axis=0)
 
 
 def _aligned(rows: int, columns: int) -> FloatArray:

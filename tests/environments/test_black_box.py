@@ -42,12 +42,12 @@ def test_a_function_of_a_user_is_searched_and_the_best_point_logged():
 
 
 def test_with_noise_the_point_that_looked_best_is_judged_by_its_true_value():
-    found = simulate(
+    noisy = simulate(
         environment("black_box", sd=50.0), agent("random_search"), horizon=50, replications=50, checkpoints=[50]
     ).to_pandas()
     exact = simulate(environment("black_box"), agent("random_search"), horizon=50, replications=50, checkpoints=[50])
-    assert found.lowest.mean() < -20  # luck
-    assert found.simple_regret.mean() > 5 * exact.to_pandas().simple_regret.mean()
+    assert noisy.lowest.mean() < -20  # luck
+    assert noisy.simple_regret.mean() > 5 * exact.to_pandas().simple_regret.mean()
 
 
 def test_a_box_that_does_not_fit_is_refused():

@@ -46,20 +46,20 @@ def test_built_in_sets_have_their_shapes():
         ("breast_cancer", (569, 30), 2),
         ("covertype_like", (10_000, 54), 7),
     ]:
-        found = _data.labelled(data, None, None, False)
-        assert found.features.shape == shape
-        assert set(found.labels) == set(range(n_classes))
+        dataset = _data.labelled(data, None, None, False)
+        assert dataset.features.shape == shape
+        assert set(dataset.labels) == set(range(n_classes))
 
 
 def test_features_are_standardised_and_a_1_is_added():
     for intercept in (False, True):
-        found = _data.labelled("breast_cancer", None, None, intercept)
-        columns = found.features[:, :30]
+        dataset = _data.labelled("breast_cancer", None, None, intercept)
+        columns = dataset.features[:, :30]
         assert np.abs(columns.mean(axis=0)).max() < 1e-14
         assert columns.std(axis=0) == pytest.approx(np.ones(30), abs=1e-12)
-        assert found.features.shape[1] == 30 + intercept
-        assert not intercept or (found.features[:, 30] == 1).all()
-        assert found.context.feature_norm == pytest.approx(np.linalg.norm(found.features, axis=1).max(), rel=1e-12)
+        assert dataset.features.shape[1] == 30 + intercept
+        assert not intercept or (dataset.features[:, 30] == 1).all()
+        assert dataset.context.feature_norm == pytest.approx(np.linalg.norm(dataset.features, axis=1).max(), rel=1e-12)
 
 
 def test_the_synthetic_set_never_changes():
@@ -147,7 +147,7 @@ def test_a_run_goes_on_with_the_file_that_it_began_with(table, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("content", "said"),
+    ("content", "message"),
     [
         ("petal,kind\n1,a\nnan,b\n", "column 'petal', row 2 is empty, expected a finite number"),
         ("petal,kind\n1,a\n,b\n", "column 'petal', row 2 is empty, expected a finite number"),
@@ -162,10 +162,10 @@ def test_a_run_goes_on_with_the_file_that_it_began_with(table, tmp_path):
         ("", "flowers.csv is empty"),
     ],
 )
-def test_a_wrong_table_is_refused_in_one_line(tmp_path, monkeypatch, content, said):
+def test_a_wrong_table_is_refused_in_one_line(tmp_path, monkeypatch, content, message):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "flowers.csv").write_text(content)
-    with pytest.raises(BadParameter, match=re.escape(said)) as refusal:
+    with pytest.raises(BadParameter, match=re.escape(message)) as refusal:
         environment("classification", **FLOWERS).build(Streams(0, 2))
     assert "\n" not in str(refusal.value)
 
@@ -212,13 +212,13 @@ def test_a_log_of_shown_arms_is_refused(tmp_path, monkeypatch, header, label, si
     if sign is None:
         assert build().problem.n_arms > 1
     else:
-        said = f"log of shown arms (columns '{label}' and '{sign}')"
-        with pytest.raises(BadParameter, match=re.escape(said)):
+        message = f"log of shown arms (columns '{label}' and '{sign}')"
+        with pytest.raises(BadParameter, match=re.escape(message)):
             build()
 
 
 @pytest.mark.parametrize(
-    ("parameters", "said"),
+    ("parameters", "message"),
     [
         ({"data": "nowhere.csv", "label": "y"}, "cannot read nowhere.csv: No such file"),
         (
@@ -229,8 +229,8 @@ def test_a_log_of_shown_arms_is_refused(tmp_path, monkeypatch, header, label, si
         ({"data": "digits", "label": "y"}, "label and digest go with a file of yours"),
     ],
 )
-def test_a_wrong_name_is_refused_in_one_line(table, parameters, said):
-    with pytest.raises(BadParameter, match=re.escape(said)):
+def test_a_wrong_name_is_refused_in_one_line(table, parameters, message):
+    with pytest.raises(BadParameter, match=re.escape(message)):
         environment("classification", **parameters).build(Streams(0, 2))
 
 

@@ -160,8 +160,8 @@ def test_random_sticky_sets_are_large_enough_and_say_how_often_they_fail(n_arms,
     env = environment("collaborative", n_learners=n, n_bandits=m, n_arms=n_arms).build(Streams(0, 500))
     player = GosineContextUnaware(env.problem, Streams(0, 500), sticky="random", gamma=gamma)
     assert player.n_sticky == size
-    said = float(player.remarks[0].rpartition(" ")[2])
-    assert said == pytest.approx(miss, rel=1e-3)
+    stated = float(player.remarks[0].rpartition(" ")[2])
+    assert stated == pytest.approx(miss, rel=1e-3)
     held = (player.arms[:, :size] == env.best[env.bandit][:, None, None]).any(axis=1)
     missed = 1.0 - np.array([held[env.bandit == b].any(axis=0) for b in range(m)]).all(axis=0).mean()
     assert missed <= miss + 4.5 * math.sqrt(miss / 500)

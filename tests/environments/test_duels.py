@@ -38,8 +38,8 @@ def test_an_option_is_best_excluded_by_the_one_that_tells_most():
     wins = np.array([[0.5, 0.6, 0.55], [0.4, 0.5, 0.9], [0.45, 0.1, 0.5]])
     first = 0.1 / (2 * kl(0.4, 0.5))
     assert dueling_bound(wins, 0) == pytest.approx(first + min(0.05 / kl(0.45, 0.5), 0.15 / kl(0.1, 0.5)) / 2)
-    told = 1 / kl(0.4, 0.5) + 1 / kl(0.1, 0.5)
-    assert fewest_duels(wins, 0, 0.1) == pytest.approx(kl(0.1, 0.9) * told)
+    inverse_information = 1 / kl(0.4, 0.5) + 1 / kl(0.1, 0.5)
+    assert fewest_duels(wins, 0, 0.1) == pytest.approx(kl(0.1, 0.9) * inverse_information)
 
 
 def test_two_best_options_have_no_bound():
@@ -49,7 +49,7 @@ def test_two_best_options_have_no_bound():
 
 
 @pytest.mark.parametrize(
-    ("parameters", "says"),
+    ("parameters", "message"),
     [
         ({}, r"in one way: ratings=\[1200, 1100\], or wins"),
         ({"ratings": [1, 2], "n_options": 2}, "in one way"),
@@ -65,8 +65,8 @@ def test_two_best_options_have_no_bound():
         ({"wins": [[0.5, 0.6, 0.4], [0.4, 0.5, 0.6], [0.6, 0.4, 0.5]]}, "none is the best"),
     ],
 )
-def test_what_is_wrong_is_said_in_one_line(parameters, says):
-    with pytest.raises(BadParameter, match=says) as error:
+def test_what_is_wrong_is_said_in_one_line(parameters, message):
+    with pytest.raises(BadParameter, match=message) as error:
         environment("duels", **parameters).build(Streams(1, 2))
     assert "\n" not in str(error.value)
 

@@ -43,13 +43,13 @@ def test_of_a_table_the_checked_rows_are_played():
 
 
 @pytest.mark.parametrize(
-    ("given", "said"),
+    ("parameters", "message"),
     [
         ({"data": "shapes"}, "data must be made, digits or a file"),
         ({"label": "truth"}, "label goes with a file of yours"),
         ({"neighbours": 0}, "neighbours must be at least 1"),
     ],
 )
-def test_a_pool_without_sense_is_refused(given, said):
-    with pytest.raises(BadParameter, match=said):
-        environment("failures", **given).build(Streams(0, 2))
+def test_a_pool_without_sense_is_refused(parameters, message):
+    with pytest.raises(BadParameter, match=message):
+        environment("failures", **parameters).build(Streams(0, 2))

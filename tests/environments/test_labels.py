@@ -15,11 +15,11 @@ from bandits.errors import BadParameter
 def test_the_spring_reaches_as_far_as_an_ordinary_solver_says():
     items, labels = spring(4)
     for (k, w), label in zip(items[[0, 6, 15]], labels[[0, 6, 15]], strict=True):
-        found = solve_ivp(
+        solution = solve_ivp(
             lambda t, x, k=k, w=w: [x[1], 0.5 * np.cos(w * t) - k * x[0] - 0.5 * x[1]],
             (0, 20), [0.5, 0.0], rtol=1e-9, atol=1e-9, t_eval=np.linspace(0, 20, 20_001),
         )  # fmt: skip
-        assert label == pytest.approx(found.y[0].max(), abs=1e-4)
+        assert label == pytest.approx(solution.y[0].max(), abs=1e-4)
 
 
 def test_labels_that_are_spread_by_leverage_teach_most():

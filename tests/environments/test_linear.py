@@ -105,8 +105,8 @@ WRONG = [
 ]
 
 
-@pytest.mark.parametrize(("parameters", "said"), WRONG, ids=[said for _, said in WRONG])
-def test_a_wrong_instance_is_refused_with_the_place(parameters, said):
-    with pytest.raises(BadParameter, match=re.escape(said)) as refusal:
+@pytest.mark.parametrize(("parameters", "message"), WRONG, ids=[message for _, message in WRONG])
+def test_a_wrong_instance_is_refused_with_the_place(parameters, message):
+    with pytest.raises(BadParameter, match=re.escape(message)) as refusal:
         build(2, **parameters)
     assert "\n" not in str(refusal.value)

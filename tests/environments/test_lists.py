@@ -58,12 +58,12 @@ def test_lower_bounds_are_the_optimal_values_of_their_linear_programs(env, const
 
 
 @pytest.mark.parametrize(
-    ("name", "given"),
+    ("name", "parameters"),
     [("ranking", ARTICLES), ("ranking", SEVERAL), ("ranking", ANYWHERE), ("assortment", SHOP)],
     ids=["first", "several", "anywhere", "assortment"],
 )
-def test_rewards_have_the_mean_that_their_regret_says(name, given):
-    env = environment(name, **given).build(Streams(1, 40_000))
+def test_rewards_have_the_mean_that_their_regret_says(name, parameters):
+    env = environment(name, **parameters).build(Streams(1, 40_000))
     means = []
     for t, listed in enumerate(permutations(range(3), 2), start=1):
         feedback = env.step(t, np.repeat(np.array(listed)[:, None], 40_000, axis=1))
@@ -71,10 +71,10 @@ def test_rewards_have_the_mean_that_their_regret_says(name, given):
     assert np.ptp(means) < 0.02
 
 
-@pytest.mark.parametrize("given", [ARTICLES, SEVERAL, ANYWHERE], ids=["first", "several", "anywhere"])
-def test_at_an_empty_place_there_is_nothing_to_see(given):
+@pytest.mark.parametrize("parameters", [ARTICLES, SEVERAL, ANYWHERE], ids=["first", "several", "anywhere"])
+def test_at_an_empty_place_there_is_nothing_to_see(parameters):
     """The second article alone, on top: 0.2, times 0.5 for those who read on."""
-    env = environment("ranking", **given).build(Streams(0, 2))
+    env = environment("ranking", **parameters).build(Streams(0, 2))
     alone = env.step(1, np.array([[1, 1], [-1, -1]]))
     assert np.isnan(alone.observations[1]).all()
     both = env.step(1, np.array([[1, 1], [0, 0]]))
@@ -110,7 +110,7 @@ def test_below_the_first_click_nobody_looked():
 
 
 @pytest.mark.parametrize(
-    ("name", "given", "message"),
+    ("name", "parameters", "message"),
     [
         ("ranking", {**ARTICLES, "n_places": 5}, "n_places must be from 1 to the 4 articles there are, got 5"),
         ("ranking", {**ARTICLES, "looks": [1, 0.5]}, "looks belongs to clicks='anywhere', and here clicks is 'first'"),
@@ -125,9 +125,9 @@ def test_below_the_first_click_nobody_looked():
         ("several_arms", {"means": [0.1, 0.2]}, "say how many arms are played at once, n_places=3, or which lists"),
     ],
 )
-def test_a_wrong_list_gets_one_line(name, given, message):
+def test_a_wrong_list_gets_one_line(name, parameters, message):
     with pytest.raises(BadParameter, match=message):
-        environment(name, **given).build(Streams(0, 2))
+        environment(name, **parameters).build(Streams(0, 2))
 
 
 @pytest.mark.parametrize(

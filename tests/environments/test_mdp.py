@@ -62,7 +62,7 @@ def test_thirds_in_single_precision_are_probabilities():
 
 
 @pytest.mark.parametrize(
-    ("parameters", "said"),
+    ("parameters", "message"),
     [
         ({"transitions": [[[1.0]]], "rewards": [[0.5, 0.5]]}, r"expected shapes \(S, K\) and \(S, K, S\)"),
         ({"transitions": [[[0.9]]], "rewards": [[0.5]]}, r"transitions\[0\]\[0\] must be probabilities with the sum 1"),
@@ -71,8 +71,8 @@ def test_thirds_in_single_precision_are_probabilities():
         ({"transitions": [[[1.0]]], "rewards": [[0.5]], "episode": 0}, "episode must be at least 1 round"),
     ],
 )
-def test_what_describes_no_process_is_refused(parameters, said):
-    with pytest.raises(ValueError, match=said):
+def test_what_describes_no_process_is_refused(parameters, message):
+    with pytest.raises(ValueError, match=message):
         MDP(Streams(0, 1), **parameters)
 
 

@@ -101,7 +101,7 @@ def test_a_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeyp
 
 
 @pytest.mark.parametrize(
-    ("given", "says"),
+    ("parameters", "message"),
     [
         ({"data": "answers"}, "data must be a file, such as answers.csv, or language_models, got 'answers'"),
         ({"scores": ["small"]}, r"scores must name two or more different columns of answers.csv, .* got \['small'\]"),
@@ -113,10 +113,10 @@ def test_a_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeyp
         ({"costs": [0.1, float("inf")]}, "costs must be 2 finite numbers"),
     ],
 )
-def test_a_wrong_request_gets_one_line(table, given, says):
+def test_a_wrong_request_gets_one_line(table, parameters, message):
     with pytest.raises(BadParameter) as refused:
-        environment("scored", **{**OWN, **given}).build(Streams(1, 2))
-    assert re.search(says, str(refused.value))
+        environment("scored", **{**OWN, **parameters}).build(Streams(1, 2))
+    assert re.search(message, str(refused.value))
     assert "\n" not in str(refused.value)
 
 
@@ -124,12 +124,12 @@ def test_a_table_says_what_was_assumed_or_asks(tmp_path, monkeypatch):
     """The note is printed under every result."""
     monkeypatch.chdir(tmp_path)
     (tmp_path / "sales.csv").write_text('age,Small,large\n30,"1,250",980\n40,900,980\n')
-    given = {"scores": ["small", "large"], "features": ["AGE"]}
-    built = environment("scored", data="sales.csv", **given).build(Streams(1, 2))
+    parameters = {"scores": ["small", "large"], "features": ["AGE"]}
+    built = environment("scored", data="sales.csv", **parameters).build(Streams(1, 2))
     assert re.search(r"1,250 as 1250.* Small.* 1,075", built.note)
     assert built.problem.reward_range == (900, 1250)
     (tmp_path / "sales.csv").write_text("age;small;large\n30;1,250;980\n40;900;980\n")
     with pytest.raises(BadParameter, match=r"holds 1,250: .* --decimal"):
-        environment("scored", data="sales.csv", **given).build(Streams(1, 2))
-    built = environment("scored", data="sales.csv", decimal=".", **given).build(Streams(1, 2))
+        environment("scored", data="sales.csv", **parameters).build(Streams(1, 2))
+    built = environment("scored", data="sales.csv", decimal=".", **parameters).build(Streams(1, 2))
     assert built.problem.reward_range == (900, 1250)

@@ -178,7 +178,7 @@ def nodes(*names):
 
 
 @pytest.mark.parametrize(
-    ("graph", "how", "said"),
+    ("graph", "how", "message"),
     [
         (networkx.path_graph(5), {}, "the graph has 5 nodes, but there are 4 arms"),
         (nodes("a", "b", "c", "d"), {}, r"must be the arms 0\.\.3; networkx.convert_node_labels_to_integers"),
@@ -187,6 +187,6 @@ def nodes(*names):
         (networkx.path_graph(4), {"directed": True}, "the graph is undirected, but directed=True"),
     ],
 )
-def test_a_graph_that_does_not_fit_is_refused(graph, how, said):
-    with pytest.raises(BadParameter, match=said):
+def test_a_graph_that_does_not_fit_is_refused(graph, how, message):
+    with pytest.raises(BadParameter, match=message):
         _ = shared(graph, **how).parameters

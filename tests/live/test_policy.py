@@ -234,7 +234,7 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
 
 
 @pytest.mark.parametrize(
-    ("ask", "said"),
+    ("ask", "message"),
     [
         (lambda: Policy(agent("exp3"), COINS), "pass eta=, or say how many rounds you expect, with horizon="),
         (lambda: Policy(agent("squarecb"), LINEAR), "pass gamma=, or say how many rounds you expect"),
@@ -302,8 +302,8 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
         ),
     ],
 )
-def test_bad_input_is_refused_in_one_line(ask, said):
-    with pytest.raises(UsageError, match=said) as refusal:
+def test_bad_input_is_refused_in_one_line(ask, message):
+    with pytest.raises(UsageError, match=message) as refusal:
         ask()
     assert "\n" not in str(refusal.value)
 

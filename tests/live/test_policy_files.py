@@ -140,9 +140,9 @@ def test_a_file_that_is_damaged_changed_or_foreign_gets_one_line(tmp_path):
         (tmp_path / "foreign.npz").read_bytes(): "holds arrays, but no policy",
         (tmp_path / "pickled.npz").read_bytes(): "no saved policy",
     }
-    for content, said in files.items():
+    for content, message in files.items():
         path.write_bytes(content if isinstance(content, bytes) else content.encode())
-        with pytest.raises(PolicyFileError, match=said) as refusal:
+        with pytest.raises(PolicyFileError, match=message) as refusal:
             Policy.load(path)
         assert "\n" not in str(refusal.value)
     with pytest.raises(PolicyFileError, match=r"cannot read .*none.npz: No such file"):

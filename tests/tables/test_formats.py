@@ -83,7 +83,7 @@ def test_a_workbook_has_dates_errors_and_numbers_typed_as_text(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("content", "says"),
+    ("content", "message"),
     [
         (b"", "is empty"),
         (zipped(a=b"1", b=b"2"), "2 files.* unpack"),
@@ -95,9 +95,9 @@ def test_a_workbook_has_dates_errors_and_numbers_typed_as_text(tmp_path):
         (b"PAR1 and then nothing", "cannot read"),
     ],
 )
-def test_what_is_no_table_is_refused_in_one_line(tmp_path, content, says):
+def test_what_is_no_table_is_refused_in_one_line(tmp_path, content, message):
     (tmp_path / "visits").write_bytes(content)
-    with pytest.raises(ValueError, match=says) as refused:
+    with pytest.raises(ValueError, match=message) as refused:
         read_table(tmp_path / "visits")
     assert "\n" not in str(refused.value)
 

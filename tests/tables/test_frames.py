@@ -45,7 +45,7 @@ def test_an_environment_of_a_frame_can_be_built_again_from_its_declaration(make)
 
 def test_columns_of_all_types_are_plain():
     """Of NumPy, as after reading a file of text; a missing one makes whole numbers and truth floats."""
-    given = {
+    columns = {
         "category": pd.Series(["a", None, "b"]).astype("category"),
         "number_category": pd.Series([3, 1, 3]).astype("category"),
         "nullable": pd.Series([1, None, 3], dtype="Int64"),
@@ -55,7 +55,7 @@ def test_columns_of_all_types_are_plain():
         "money": [Decimal("1.5"), None, Decimal("2")],
         "cells": [980, "1,250.50", None],
     }
-    frame = read_table(pd.DataFrame(given)).frame
+    frame = read_table(pd.DataFrame(columns)).frame
     expected = {
         "number_category": [3, 1, 3],
         "nullable": [1, np.nan, 3],

@@ -12,16 +12,16 @@ from bandits.tables.logs import frame_of_log
 
 
 def read(text: str):
-    found = frame_of_log(text.encode())
-    assert found is not None
-    frame, remarks = found
+    result = frame_of_log(text.encode())
+    assert result is not None
+    frame, remarks = result
     return frame.to_dict("list"), remarks
 
 
 def test_text_of_vowpal_wabbit_has_a_line_for_each_visitor():
     """The wiki's example: action:cost:probability | features."""
-    found, remarks = read("1:2:0.4 | a c\n3:0.5:0.2 | b age:30\n2:1:0.3 |user city=paris b\n")
-    assert found == {
+    columns, remarks = read("1:2:0.4 | a c\n3:0.5:0.2 | b age:30\n2:1:0.3 |user city=paris b\n")
+    assert columns == {
         "action": ["1", "3", "2"],
         "reward": [-2, -0.5, -1],
         "propensity": [0.4, 0.2, 0.3],
@@ -39,8 +39,8 @@ def test_text_of_vowpal_wabbit_may_have_a_line_for_each_arm():
     text = (
         visitor.format("Tom", "0:-1:0.8 ", "") + visitor.format("Anna", "", "0:0:0.3 ") + visitor.format("Eve", "", "")
     )
-    found, remarks = read(text + visitor.replace("music", "food").format("Tom", "0:0:0.5 ", ""))
-    assert found == {
+    columns, remarks = read(text + visitor.replace("music", "food").format("Tom", "0:0:0.5 ", ""))
+    assert columns == {
         "action": ["sports", "music"],
         "reward": [1, 0],
         "propensity": [0.8, 0.3],
@@ -56,8 +56,8 @@ def test_json_of_vowpal_wabbit_is_read_without_visitors_who_saw_something_else()
         return json.dumps(shown | {"c": {"From": [{"weather": "sunny", "age": 30}], "_multi": arms}} | more)
 
     lines = [event(0, -1.0), event(1, -0.0), event(1, 0, o=[{"ActionTaken": False}]), '{"RewardValue": 1}']
-    found, _ = read("\n".join(lines))
-    assert found == {
+    columns, _ = read("\n".join(lines))
+    assert columns == {
         "action": ["latte", "mocha"],
         "reward": [1, 0],
         "propensity": [0.25, 0.25],
@@ -77,15 +77,15 @@ def test_json_of_vowpal_wabbit_is_read_without_visitors_who_saw_something_else()
 def test_logs_of_yahoo_have_equal_chances_for_every_article_of_the_pool(user, pool, known):
     arms = " ".join(pool.format(arm) for arm in ("7", "8", "9", "5"))
     broken = f"12 2:0.29 0 |user {user} {arms}\n"
-    found, _ = read(f"10 8 0 |user {user} {arms}\n11 5 1 |user {user} {arms}\n{broken}")
-    assert found == {"action": ["8", "5"], "reward": [0, 1], "propensity": [0.25, 0.25], **known}
+    columns, _ = read(f"10 8 0 |user {user} {arms}\n11 5 1 |user {user} {arms}\n{broken}")
+    assert columns == {"action": ["8", "5"], "reward": [0, 1], "propensity": [0.25, 0.25], **known}
 
 
 def test_arrays_of_obp_are_read_without_running_what_a_file_may_hold():
     file, context = io.BytesIO(), np.array([[0.5, 1.0], [1.5, 2.0]])
     np.savez(file, action=[1, 0], reward=[0, 1], pscore=[0.5, 0.25], context=context, position=np.array(None))
-    found = frame_of_log(file.getvalue())
-    assert found[0].to_dict("list") == {
+    result = frame_of_log(file.getvalue())
+    assert result[0].to_dict("list") == {
         "action": [1, 0],
         "reward": [0, 1],
         "propensity": [0.5, 0.25],
@@ -95,8 +95,8 @@ def test_arrays_of_obp_are_read_without_running_what_a_file_may_hold():
 
 
 def test_costs_of_0_and_1_are_clicks_the_other_way_round():
-    found, remarks = read("1:0:0.5 | a\n2:1:0.5 | a\n")
-    assert found["reward"] == [1, 0]
+    columns, remarks = read("1:0:0.5 | a\n2:1:0.5 | a\n")
+    assert columns["reward"] == [1, 0]
     assert remarks == ["a cost of 0 counts as a click, and one of 1 as none"]
 
 

@@ -61,8 +61,8 @@ def test_none_is_the_name_of_an_arm(tmp_path):
 
 
 def test_a_comma_in_a_quoted_header_separates_nothing(tmp_path):
-    found = column(tmp_path, "1,5", "2", header='arm;"price, EUR"')
-    assert (found.name, found.tolist()) == ("price, EUR", [1.5, 2.0])
+    prices = column(tmp_path, "1,5", "2", header='arm;"price, EUR"')
+    assert (prices.name, prices.tolist()) == ("price, EUR", [1.5, 2.0])
 
 
 def test_an_arm_has_one_name_in_all_of_a_large_file(tmp_path):

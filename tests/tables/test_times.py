@@ -27,8 +27,8 @@ def times(values, name="when"):
 )
 def test_times_are_read_in_every_usual_spelling(form):
     expected = pd.to_datetime(TIMES)
-    found = times(expected.strftime(form).tolist())
-    assert (found.to_numpy() == expected.to_numpy()).all()
+    parsed = times(expected.strftime(form).tolist())
+    assert (parsed.to_numpy() == expected.to_numpy()).all()
 
 
 @pytest.mark.parametrize("form", ["%Y/%m/%d %H:%M", "%Y.%m.%d %H:%M"])
@@ -57,10 +57,10 @@ def test_a_date_that_may_be_two_is_a_question():
 
 def test_a_clock_has_no_end():
     """Half past eleven at night is as near to midnight as half past twelve."""
-    found = clock(
+    features = clock(
         pd.Series(pd.to_datetime(["2026-03-31 00:00", "2026-03-31 00:30", "2026-03-31 23:30", "2026-03-31 12:00"]))
     )
-    assert list(found) == ["hour"]
-    midnight, later, earlier, noon = np.stack(found["hour"], axis=1)
+    assert list(features) == ["hour"]
+    midnight, later, earlier, noon = np.stack(features["hour"], axis=1)
     assert np.linalg.norm(later - midnight) == pytest.approx(np.linalg.norm(earlier - midnight))
     assert np.linalg.norm(noon - midnight) == 2

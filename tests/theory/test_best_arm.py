@@ -20,8 +20,8 @@ from bandits.theory.best_arm import characteristic_time, fewest_samples
     ],
 )
 def test_gaussian_arms_with_noise_1(means, time, weights):
-    found, shares = characteristic_time(np.array(means), sd=1.0)
-    assert found == pytest.approx(time, rel=1e-9)
+    computed, shares = characteristic_time(np.array(means), sd=1.0)
+    assert computed == pytest.approx(time, rel=1e-9)
     if weights is not None:
         assert shares == pytest.approx(weights, abs=1e-8)
     assert characteristic_time(np.array(means), sd=3.0)[0] == pytest.approx(9 * time, rel=1e-9)
@@ -31,8 +31,8 @@ def test_gaussian_arms_with_noise_1(means, time, weights):
     ("means", "time", "first"), [((0.6, 0.4), 49.66349616, 0.5), ((0.9, 0.5), 9.77505744, 0.53768703)]
 )
 def test_two_bernoulli_arms(means, time, first):
-    found, shares = characteristic_time(np.array(means))
-    assert found == pytest.approx(time, rel=1e-8)
+    computed, shares = characteristic_time(np.array(means))
+    assert computed == pytest.approx(time, rel=1e-8)
     assert shares[0] == pytest.approx(first, abs=1e-7)
 
 

@@ -60,11 +60,11 @@ def test_the_allocation_is_of_least_cost_and_moves_with_its_arms(instance):
     """Whatever the order of the arms, it gathers the information, costs the value, and plays no best arm."""
     means, sigma, rng = instance
     order = rng.permutation(means.size)
-    found, moved = lower_bound(means, sigma), lower_bound(means[order], sigma[np.ix_(order, order)])
+    bound, moved = lower_bound(means, sigma), lower_bound(means[order], sigma[np.ix_(order, order)])
     back = np.empty(means.size)
     back[order] = moved.allocation
     check_feasible(means, sigma, back)
-    assert (means.max() - means) @ back == pytest.approx(found.value, rel=1e-8)
+    assert (means.max() - means) @ back == pytest.approx(bound.value, rel=1e-8)
     assert back[means.argmax()] == 0.0
 
 
@@ -91,15 +91,15 @@ def test_tied_best_arms_pool_what_they_see_and_ask_for_nothing(instance, copies)
     gap, p = means.max() - means, precisions(sigma)
     others = np.flatnonzero(gap > 0)
     rows = others[p[np.ix_(best, others)].sum(axis=0) == 0]
-    found = lower_bound(means, sigma)
-    assert (found.allocation[best] == 0).all()
+    bound = lower_bound(means, sigma)
+    assert (bound.allocation[best] == 0).all()
     if not rows.size:
-        assert found.value == 0.0
+        assert bound.value == 0.0
         return
     a, need = p[np.ix_(others, rows)].T / gap[others], 2 / gap[rows] ** 2
     a, need = a / a.max(axis=1, keepdims=True), need / a.max(axis=1)
     expected = linprog(np.ones(others.size), A_ub=-a, b_ub=-need / np.median(need), method="highs").fun
-    assert found.value == pytest.approx(expected * np.median(need), rel=1e-6)
+    assert bound.value == pytest.approx(expected * np.median(need), rel=1e-6)
 
 
 @quickly

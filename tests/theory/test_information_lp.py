@@ -27,13 +27,13 @@ from bandits.theory.information_lp import lower_bound, precisions
 def test_the_worked_instances_come_out(name):
     """Values that HiGHS computed and printed with eight decimals."""
     sigma, means, kind, value, allocation, dual = WORKED[name]
-    found = lower_bound(means, sigma, kind)
-    assert found.value == pytest.approx(value, abs=1e-8)
-    assert found.allocation == pytest.approx(allocation, abs=1e-8)
+    bound = lower_bound(means, sigma, kind)
+    assert bound.value == pytest.approx(value, abs=1e-8)
+    assert bound.allocation == pytest.approx(allocation, abs=1e-8)
     if dual is not None:
-        assert found.dual == pytest.approx(dual, abs=1e-8)
-    assert found.status == ("optimal" if value else "free")
-    assert found.solver == ("simplex" if value else "none")
+        assert bound.dual == pytest.approx(dual, abs=1e-8)
+    assert bound.status == ("optimal" if value else "free")
+    assert bound.solver == ("simplex" if value else "none")
     same = lower_bound(means, sigma, "graves_lai").value == pytest.approx(lower_bound(means, sigma).value)
     assert same == (name.split()[0] not in ("E7b", "E11", "E8")), "the two kinds differ for a blind best arm only"
 
@@ -69,11 +69,11 @@ def test_three_hundred_random_instances_agree_with_highs():
         n = 2 + case % 29 if case % 20 else int(rng.integers(31, 61))
         density, spread = rng.choice([0.05, 0.2, 0.5]), rng.choice([0.0, 0.3, 1.5])
         means, sigma = random_instance(rng, n, density=density, spread=spread, blind=case % 5 == 0)
-        found = lower_bound(means, sigma)
+        bound = lower_bound(means, sigma)
         expected = by_highs(means, sigma)
-        check_feasible(means, sigma, found.allocation)
-        assert found.solver == ("simplex" if expected else "none")
-        worst = max(worst, abs(found.value - expected) / max(expected, 1e-300))
+        check_feasible(means, sigma, bound.allocation)
+        assert bound.solver == ("simplex" if expected else "none")
+        worst = max(worst, abs(bound.value - expected) / max(expected, 1e-300))
     assert worst < 1e-9
 
 
@@ -205,10 +205,10 @@ def test_a_revealing_arm_shares_its_plays():
 @pytest.mark.parametrize("n", [3, 5, 7, 9])
 def test_an_odd_cycle_is_covered_by_thirds(n):
     sigma = graph(n + 1, *[(1 + i, 1 + (i + 1) % n) for i in range(n)])
-    found = lower_bound([1.0, *[0.5] * n], sigma)
-    assert found.value == pytest.approx(n / 3 * 2 / 0.5, rel=1e-12)
+    bound = lower_bound([1.0, *[0.5] * n], sigma)
+    assert bound.value == pytest.approx(n / 3 * 2 / 0.5, rel=1e-12)
     if n % 3:  # else three integral covers cost the same
-        assert found.allocation[1:] == pytest.approx(np.full(n, 8 / 3))
+        assert bound.allocation[1:] == pytest.approx(np.full(n, 8 / 3))
 
 
 # Degenerate inputs
@@ -217,9 +217,9 @@ def test_an_odd_cycle_is_covered_by_thirds(n):
 def test_tied_best_arms_are_all_free():
     sigma = standard(1, 1, 1, 1)
     assert lower_bound([0.5] * 4, sigma).value == 0.0
-    found = lower_bound([0.9, 0.9, 0.5, 0.3 + 0.6], sigma)  # 0.3 + 0.6 is 0.9 less rounding
-    assert found.value == pytest.approx(2 / 0.4)
-    assert found.allocation == pytest.approx([0, 0, 2 / 0.16, 0])
+    bound = lower_bound([0.9, 0.9, 0.5, 0.3 + 0.6], sigma)  # 0.3 + 0.6 is 0.9 less rounding
+    assert bound.value == pytest.approx(2 / 0.4)
+    assert bound.allocation == pytest.approx([0, 0, 2 / 0.16, 0])
     sigma[1, 2] = 3.0
     assert lower_bound([0.9, 0.9, 0.5, 0.9], sigma).value == 0.0
     blind = standard(INF, 1, 1)
@@ -238,9 +238,9 @@ def test_a_best_arm_that_no_best_arm_shows_costs_the_more_the_less_it_is_better(
 
 def test_an_invisible_arm_makes_the_bound_infinite_and_is_named():
     for kind in ("lp", "graves_lai"):
-        found = lower_bound([1, 0.8, 0.5], standard(1, INF, INF), kind)
-        assert (found.value, found.status, found.binding, found.solver) == (INF, "infinite", (1, 2), "none")
-        assert np.isnan(found.allocation).all()
+        bound = lower_bound([1, 0.8, 0.5], standard(1, INF, INF), kind)
+        assert (bound.value, bound.status, bound.binding, bound.solver) == (INF, "infinite", (1, 2), "none")
+        assert np.isnan(bound.allocation).all()
     assert lower_bound([1, 0.8], standard(INF, 1)).value == INF
 
 
@@ -261,13 +261,13 @@ def test_one_arm_costs_nothing():
 
 def test_duplicate_arms_leave_the_value_alone():
     means, sigma = [1, 0.8, 0.8, 0.6, 0.6], graph(5, (1, 2), (3, 4))
-    found = lower_bound(means, sigma)
-    assert found.value == pytest.approx(2 / 0.2 + 2 / 0.4)
-    check_feasible(np.array(means), sigma, found.allocation)
+    bound = lower_bound(means, sigma)
+    assert bound.value == pytest.approx(2 / 0.2 + 2 / 0.4)
+    check_feasible(np.array(means), sigma, bound.allocation)
 
 
 @pytest.mark.parametrize(
-    ("means", "sigma", "said"),
+    ("means", "sigma", "message"),
     [
         ([1, 0], [[1, math.nan], [1, 1]], r"sigma\[0, 1\] = nan is not a standard deviation"),
         ([1, 0], [[1, 1], [-2, 1]], r"sigma\[1, 0\] = -2 is not a standard deviation"),
@@ -279,8 +279,8 @@ def test_duplicate_arms_leave_the_value_alone():
         ([1e308, -1e308], np.ones((2, 2)), "range over more than a double holds"),
     ],
 )
-def test_wrong_entries_are_named(means, sigma, said):
-    with pytest.raises(ValueError, match=said):
+def test_wrong_entries_are_named(means, sigma, message):
+    with pytest.raises(ValueError, match=message):
         lower_bound(means, sigma)
 
 
@@ -293,11 +293,11 @@ def test_what_our_simplex_cannot_certify_goes_to_highs_and_is_counted(monkeypatc
     monkeypatch.setattr(simplex, "solve", lambda *arguments: simplex.FAILED)
     for name in ("E5b", "E10", "E11", "E11 exact"):
         sigma, means, kind, value, allocation, _ = WORKED[name]
-        found = lower_bound(means, sigma, kind)
-        assert found.value == pytest.approx(value, abs=1e-8)
-        assert found.allocation == pytest.approx(allocation, abs=1e-7)
-        assert found.solver == "highs"
-        assert found.retries >= 1
+        bound = lower_bound(means, sigma, kind)
+        assert bound.value == pytest.approx(value, abs=1e-8)
+        assert bound.allocation == pytest.approx(allocation, abs=1e-7)
+        assert bound.solver == "highs"
+        assert bound.retries >= 1
 
 
 def test_what_nobody_certifies_is_solved_without_rounding(monkeypatch):
@@ -305,7 +305,7 @@ def test_what_nobody_certifies_is_solved_without_rounding(monkeypatch):
     monkeypatch.setattr(covering, "_TOLERANCE", -1.0)
     for name in ("E1", "E5b", "E10", "E11", "E9"):
         sigma, means, kind, value, allocation, _ = WORKED[name]
-        found = lower_bound(means, sigma, kind)
-        assert found.value == pytest.approx(value, abs=1e-8)
-        assert found.allocation == pytest.approx(allocation, abs=1e-7)
-        assert found.solver == "rational"
+        bound = lower_bound(means, sigma, kind)
+        assert bound.value == pytest.approx(value, abs=1e-8)
+        assert bound.allocation == pytest.approx(allocation, abs=1e-7)
+        assert bound.solver == "rational"

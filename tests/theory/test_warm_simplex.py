@@ -108,14 +108,14 @@ def test_the_batch_refuses_what_is_no_number():
 
 
 @pytest.mark.parametrize(
-    ("precision", "said"),
+    ("precision", "message"),
     [
         (np.ones((2, 3)), r"shape \(2, 3\), expected \(K, K\)"),
         (np.array([[1.0, -1.0], [0.0, 1.0]]), r"precision\[0, 1\] = -1, expected at least 0"),
     ],
 )
-def test_the_batch_checks_its_precisions(precision, said):
-    with pytest.raises(ValueError, match=said):
+def test_the_batch_checks_its_precisions(precision, message):
+    with pytest.raises(ValueError, match=message):
         WarmSimplex(precision, 2)
 
 
