@@ -43,7 +43,10 @@ __all__ = ["Collaborative", "reference_means"]
 
 @kernel
 def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
-    """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner)."""
+    """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
+
+    They are those of `Stream.normals` and `uniforms`, whose checks would take a tenth of a round of few replications.
+    """
     n_learners, size = out.shape
     for j in range((n_learners + 1) // 2):
         x, y = out[2 * j], out[min(2 * j + 1, n_learners - 1)]  # an odd last row is written twice, x last

@@ -36,7 +36,10 @@ __all__ = ["GaussianSideObservations"]
 
 @kernel
 def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None:
-    """Normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,)."""
+    """Normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,).
+
+    They are those of `Stream.normals`, whose call from Python would take a tenth of a round of few replications.
+    """
     for b in range(x.size):
         x[b], y[b] = normal_pair(key, b, t, pair)
 
@@ -50,19 +53,24 @@ def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray
 
 
 @kernel
-def draw_observations(
-    key: Key, t: int, means: FloatArray, sd: FloatArray, action: IntArray, noise: FloatArray, observations: FloatArray
+def play_round(
+    key: Key,
+    t: int,
+    means: FloatArray,
+    gaps: FloatArray,
+    sd: FloatArray,
+    action: IntArray,
+    noise: FloatArray,
+    observations: FloatArray,
+    reward: FloatArray,
+    regret: FloatArray,
 ) -> None:
     """Draw what every lane sees of every arm (K, B); sd (K, K) has a row for each arm that is seen; noise is (2, B)."""
-    for k in range(means.size):
+    n_arms = means.size
+    for k in range(n_arms):
         if k % 2 == 0:
             draw_pair(key, t, k // 2, noise[0], noise[1])
         observe_arm(means[k], sd[k], action, noise[k % 2], observations[k])
-
-
-@kernel
-def pay(observations: FloatArray, gaps: FloatArray, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
-    """The reward of each lane is what it has seen of its own arm."""
     for b in range(action.size):
         a = place(action[b])
         reward[b] = observations[a, b]
@@ -137,8 +145,18 @@ class GaussianSideObservations:
 
     def step(self, t: int, action: IntArray) -> Feedback:
         out = self._feedback
-        draw_observations(self._key, t, self.means, self._levels, action, self._noise, self._observations)
-        pay(self._observations, self._gaps, action, out.reward, out.regret)
+        play_round(
+            self._key,
+            t,
+            self.means,
+            self._gaps,
+            self._levels,
+            action,
+            self._noise,
+            self._observations,
+            out.reward,
+            out.regret,
+        )
         return out
 
     def best_action(self, t: int) -> IntArray:

@@ -34,7 +34,7 @@ from typing import Literal
 import numpy as np
 
 from bandits.numerics.kernels import kernel
-from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller, normal_pair
+from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -49,17 +49,10 @@ GRID = tuple(float(omega) for omega in np.linspace(1.0, 1.95, 20))
 
 
 @kernel
-def draw_bounded(key: Key, t: int, norm: FloatArray, out: FloatArray) -> None:
-    """Standard normals (n, B) of squared norm at most n in every lane, by rejection; norm (B,) is scratch."""
+def redraw_long(key: Key, t: int, out: FloatArray) -> None:
+    """Draw the standard normals (n, B) of a lane again until their squared norm is at most n."""
     n, size = out.shape
-    for j in range(n // 2):
-        for b in range(size):
-            out[2 * j, b], out[2 * j + 1, b] = normal_pair(key, b, t, j)
-    if n % 2:
-        for b in range(size):
-            out[n - 1, b], _ = normal_pair(key, b, t, n // 2)
-    for b in range(size):
-        norm[b] = 0.0
+    norm = np.zeros(size)
     for i in range(n):
         for b in range(size):
             norm[b] += out[i, b] * out[i, b]
@@ -142,7 +135,7 @@ class Relaxation:
                 f"interval must be two numbers around the shifts [{lowest:g}, {lowest + spread:g}], got {interval!r}"
             )
         size = streams.size
-        self._context_stream, self._key = streams.context, streams.reward.key
+        self._context_stream, self._noise = streams.context, streams.reward
         self._lowest, self._spread, self.points = lowest, spread, points
         self._shapes = tuple(np.full((1, size), shape) for shape in BETA[variance])
         self._omegas = np.repeat(arms[:, None], size, axis=1)
@@ -161,7 +154,8 @@ class Relaxation:
     def observe(self, t: int) -> FloatArray:
         """Draw the systems of round t; the context is the shift c, shape (1, B)."""
         self.context[:] = self._lowest + self._spread * self._context_stream.betas(t, *self._shapes)
-        draw_bounded(self._key, t, np.empty(self.context.shape[1]), self.rhs)
+        self._noise.normals(t, len(self.rhs), self.rhs)
+        redraw_long(self._noise.key, t, self.rhs)
         self._best = None
         return self.context
 
