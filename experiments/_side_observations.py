@@ -1,6 +1,6 @@
 """What the experiments on Gaussian arms that show others share: instances and agents.
 
-The worked instances are those of this project's specification, under their names there.
+The worked instances are small examples, named E1, E2 and so on.
 """
 
 from bandits import agent, environment

@@ -76,12 +76,12 @@ class AttentionRegression:
         draw = self._source(batch)
         new = draw(batch.noise("test", dtype=torch.float64), _ASKED, True)
         if self.method == "least_squares":
-            found = least_squares(new)
+            predicted = least_squares(new)
         elif self.method == "cross_validated":
-            found = cross_validated(new)
+            predicted = cross_validated(new)
         else:
-            found = self._learnt(draw, new, batch)
-        error = (found - new.target).square().mean(1)
+            predicted = self._learnt(draw, new, batch)
+        error = (predicted - new.target).square().mean(1)
         batch.log(self.steps, "unexplained", error / new.target.var(1, unbiased=False))
 
     def _source(self, batch: Batch) -> Callable[[Noise, int, bool], Context]:

@@ -22,8 +22,8 @@ HELD_OUT = 142
 def _diabetes() -> tuple[np.ndarray, np.ndarray]:
     from sklearn.datasets import load_diabetes
 
-    found = load_diabetes()
-    return found.data, (found.target - found.target.mean()) / found.target.std()
+    diabetes = load_diabetes()
+    return diabetes.data, (diabetes.target - diabetes.target.mean()) / diabetes.target.std()
 
 
 class Patients:

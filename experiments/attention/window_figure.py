@@ -57,8 +57,8 @@ def _draw_learnt(axis: Axes, opened: NeuralLog, name: str, usual: float, marker:
     rows = kappa.loc[[facts.cell for facts in cells]]
     x = [f.parameters["examples"] * (f.parameters["lipschitz"] / f.parameters["noise_std"]) ** 2 for f in cells]
     ends = np.nan_to_num([rows["mean"] - rows["low"], rows["high"] - rows["mean"]])
-    said = {"lipschitz": "other slopes L", "noise_std": "other noise σ", "examples": "other lengths n"}[name]
-    axis.errorbar(x, rows["mean"], ends, fmt=marker, markersize=6, capsize=3, label=f"learnt, {said}")
+    varied = {"lipschitz": "other slopes L", "noise_std": "other noise σ", "examples": "other lengths n"}[name]
+    axis.errorbar(x, rows["mean"], ends, fmt=marker, markersize=6, capsize=3, label=f"learnt, {varied}")
 
 
 if __name__ == "__main__":

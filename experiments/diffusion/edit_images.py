@@ -124,7 +124,7 @@ class EditMnist(Edit):
         empty = torch.full_like(asked, SETTINGS["mnist_flow"]["classes"])
         if self.method == "null_text":
             model = ByVectors(model)
-            empty, asked_of_flow, options["source"] = (model.vectors(one) for one in (empty, asked, shown))
+            empty, asked_of_flow, options["source"] = (model.vectors(classes) for classes in (empty, asked, shown))
         else:
             asked_of_flow = empty if self.edit == "round trip" else asked
         flow = Flow(model, even_times(self.steps), cond=asked_of_flow, uncond=empty, scale=options.pop("scale", 1.0))
@@ -134,12 +134,12 @@ class EditMnist(Edit):
             edited = nearest(given, asked, *self._known(batch.device, dtype))
         else:
             with torch.no_grad():
-                found = METHODS[self.method](flow, z, batch.noise("sampling", dtype=dtype), **options)
-            edited = codec.decode(found).clamp(-1, 1)
+                latents = METHODS[self.method](flow, z, batch.noise("sampling", dtype=dtype), **options)
+            edited = codec.decode(latents).clamp(-1, 1)
         similarity = ssim(edited, truth)
         batch.log(self.steps, "similarity", similarity)
         if self.edit == "round trip":
-            batch.log(self.steps, "latent_error", (found - z).square().flatten(1).mean(1).sqrt())
+            batch.log(self.steps, "latent_error", (latents - z).square().flatten(1).mean(1).sqrt())
         else:
             recognised = classifier_agreement(judge, edited, asked)
             batch.log(self.steps, "recognised", recognised)
@@ -159,11 +159,11 @@ class EditMnist(Edit):
 
         images = load_mnist()
         x, shown = getattr(images, self.part), getattr(images, f"{self.part}_labels")
-        places, asked = torch.arange(len(x), device=x.device), shown
+        candidates, asked = torch.arange(len(x), device=x.device), shown
         if self.edit == "digit":
-            places = torch.isin(shown, torch.tensor(list(PAIRS), device=x.device)).nonzero()[:, 0]
+            candidates = torch.isin(shown, torch.tensor(list(PAIRS), device=x.device)).nonzero()[:, 0]
             asked = torch.tensor([PAIRS.get(int(label), -1) for label in shown], device=x.device)
-        chosen = places[[r % self.items for r in replications]]
+        chosen = candidates[[r % self.items for r in replications]]
         return x[chosen], shown[chosen], asked[chosen]
 
     def _known(self, device: Any, dtype: Any) -> tuple[Tensor, Tensor]:

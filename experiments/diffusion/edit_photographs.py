@@ -101,10 +101,10 @@ class EditPhotographs(ShowsPhotographs, Edit):
         pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype)
         image = load_photographs(batch.replications, side, self.images).to(batch.device)
         options, noise = dict(self.options), batch.noise("sampling")
-        told = pipeline.conditions(self.prompt, self.guidance)
+        conditions = pipeline.conditions(self.prompt, self.guidance)
         if "scale" in options:
-            told["scale"] = options.pop("scale")
-        flow = Flow(pipeline, pipeline.times(self.steps, side), **told)
+            conditions["scale"] = options.pop("scale")
+        flow = Flow(pipeline, pipeline.times(self.steps, side), **conditions)
         edited = image
         if self.method != "copy":
             with torch.no_grad():

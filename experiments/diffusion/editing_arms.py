@@ -37,7 +37,7 @@ SCALES = (1.5, 3.0, 5.0)
 
 def _grid(*settings: Mapping[str, float]) -> list[dict[str, float]]:
     """Four settings with each weight of guidance."""
-    return [{**one, "scale": scale} for scale in SCALES for one in settings]
+    return [{**setting, "scale": scale} for scale in SCALES for setting in settings]
 
 
 _DEPTHS = _grid(*({"depth": depth} for depth in (0.4, 0.55, 0.7, 0.85)))
@@ -77,7 +77,7 @@ def _task(edit: str) -> Spec:
 
 
 def control(name: str, edit: str, **more: Any) -> Spec:
-    """An answer that needs no sampler: the image itself, or the nearest image of the digit asked for."""
+    """A result that needs no sampler: the image itself, or the nearest image of the digit asked for."""
     return trial("edit_mnist", method=name, edit=edit, **more)
 
 

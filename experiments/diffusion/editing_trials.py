@@ -1,4 +1,4 @@
-"""What trials of editing share: methods and what they may be told.
+"""What trials of editing share: methods and their parameters.
 
 Nothing here imports torch until a trial runs.
 """
@@ -13,7 +13,7 @@ from bandits.neural.checks import at_least, choice, not_negative, probability, s
 __all__ = ["TAKES", "Edit"]
 
 _INVERTS = ("depth", "scale")
-TAKES: Mapping[str, tuple[str, ...]] = {  # what each method may be told
+TAKES: Mapping[str, tuple[str, ...]] = {  # the parameters of each method
     "copy": (),
     "nearest": (),
     "sdedit": ("strength", "scale"),
@@ -27,7 +27,7 @@ CHOICES = {"sampler": ("ode", "sde", "official_sde"), "grid": ("exact", "officia
 
 
 class Edit:
-    """What the trials are told.
+    """The parameters that the trials share.
 
     Args:
         method: copy, nearest, sdedit, ode_inversion, ddim_inversion, bdia, null_text or rf_inversion.

@@ -22,7 +22,10 @@ __all__ = ["EXPERIMENT"]
 def trials(calls: int, training: float = 1.0) -> list[Spec]:
     """Every candidate of every method on every edit, with so many calls of the network."""
     return [
-        one for edit in EDITS for title in contenders(edit) for one in candidates(title, edit, calls, training=training)
+        spec
+        for edit in EDITS
+        for title in contenders(edit)
+        for spec in candidates(title, edit, calls, training=training)
     ]
 
 

@@ -86,7 +86,7 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="reference_attention",
         summary="Attention feature aggregation on coloured MNIST: does less of a reference's content leak?",
-        trials=[one for seed in range(3) for one in arms(seed)],
+        trials=[spec for seed in range(3) for spec in arms(seed)],
         replications=500,  # each test image once
         seed=10,
         claim="Less of a reference's content leaks with attention feature aggregation than with one attention to all "

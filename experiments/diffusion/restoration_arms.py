@@ -39,8 +39,8 @@ CURVE_OPERATORS, CURVE_CALLS = ("random", "pool"), (25, 50, 200)  # of stsl: qua
 
 def _grid(names: tuple[str, ...], *values: tuple[float, ...], eta_d: bool = True) -> list[dict[str, Any]]:
     """Settings, each without and with fresh noise; for a method without ``eta_d`` the settings themselves."""
-    settings = [dict(zip(names, one, strict=True)) for one in values]
-    return [one | {"eta_d": noise} for noise in (0.0, 1.0) for one in settings] if eta_d else settings
+    settings = [dict(zip(names, setting, strict=True)) for setting in values]
+    return [setting | {"eta_d": noise} for noise in (0.0, 1.0) for setting in settings] if eta_d else settings
 
 
 PLAIN = _grid(("omega",), (0.3,), (0.8,), (2.0,), (5.0,), (12.0,))
@@ -49,7 +49,7 @@ GLUED = _grid(("omega", "gamma"), (0.5, 0.1), (0.5, 0.5), (2.0, 0.1), (2.0, 0.5)
 INNER = _grid(("omega",), (0.15,), (0.4,), (1.0,), (2.5,), (6.0,))
 TRACED = [  # three settings with the trace as this project derives it, and two with the paper's
     *_grid(("omega", "eta"), (1.0, 0.002), (2.5, 0.002), (6.0, 0.002)),
-    *(one | PAPERS_TRACE for one in _grid(("omega", "eta"), (1.0, 0.02), (2.5, 0.02))),
+    *(setting | PAPERS_TRACE for setting in _grid(("omega", "eta"), (1.0, 0.02), (2.5, 0.02))),
 ]
 DDRM = _grid(("eta", "eta_b"), *product((0.3, 0.5, 0.7, 0.85, 1.0), (0.5, 1.0)), eta_d=False)
 

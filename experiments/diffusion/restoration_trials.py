@@ -34,7 +34,7 @@ CHOICES = {
 
 
 class Restore:
-    """What the trials are told.
+    """The parameters that the trials share.
 
     Args:
         method: zero_fill, codec_ceiling, dps, mcg, ddrm, latent_dps, gml_dps, psld, stsl or stsl_biased.
@@ -177,12 +177,12 @@ class RestoreMixture(Restore):
             models: dict[str, Any] = {"latent": model.latent, "codec": model.codec, "pixel": model.pixel}
             y = y.repeat_interleave(self.chains, 0)
             run = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)
-        found = run.x.reshape(batch.size, self.chains, -1)
+        drawn = run.x.reshape(batch.size, self.chains, -1)
         several = 4 * self.chains
         draws = posterior.repeated(several).sample(Chains(noise("posterior"), several))
         exact = model.codec.decode(draws).reshape(batch.size, several, -1)
         mean, spread = model.codec.decode(posterior.mean()).flatten(1), posterior.covariance().diagonal(dim1=1, dim2=2)
-        batch.log(self.steps, "energy_distance", energy_distance(found, exact))
-        batch.log(self.steps, "mean_error", (found.mean(1) - mean).norm(dim=1))
-        batch.log(self.steps, "spread_ratio", found.var(1).sum(1) / spread.sum(1))
+        batch.log(self.steps, "energy_distance", energy_distance(drawn, exact))
+        batch.log(self.steps, "mean_error", (drawn.mean(1) - mean).norm(dim=1))
+        batch.log(self.steps, "spread_ratio", drawn.var(1).sum(1) / spread.sum(1))
         self._log(batch, run, run.x[:: self.chains], operator, truth)

@@ -1,4 +1,4 @@
-"""Methods that restore images, by name: what each may be told, and how a plug-in adds one, or an operator.
+"""Methods that restore images, by name: their parameters, and how a plug-in adds one, or an operator.
 
 Nothing here needs torch.
 """
@@ -32,7 +32,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 _GUIDED = ("steps", "omega", "loss", "eta_d")
 _STSL = (*_GUIDED, "start_from", "projection")
-TAKES: Mapping[str, tuple[str, ...]] = {  # what each method may be told
+TAKES: Mapping[str, tuple[str, ...]] = {  # the parameters of each method
     "zero_fill": ("projection",),
     "codec_ceiling": (),
     "exact": (),
@@ -81,8 +81,8 @@ def on_pixels(method: str) -> bool:
 
 
 def options_of(method: str) -> tuple[str, ...]:
-    """What a method may be told."""
+    """The parameters of a method."""
     if method not in OWN:
         return TAKES[method]
     parameters = inspect.signature(OWN[method]).parameters.values()
-    return tuple(one.name for one in parameters if one.kind is one.KEYWORD_ONLY)
+    return tuple(parameter.name for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY)

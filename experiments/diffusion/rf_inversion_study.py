@@ -62,9 +62,9 @@ INVERSIONS = ("ODE inversion", "DDIM inversion", "BDIA", "RF-Inversion")
 def arms(seed: int, *calls: int) -> list[Spec]:
     """Controls and tuned methods on every edit, and round trips, with one network."""
     edits = [
-        one
+        spec
         for edit in EDITS
-        for one in (
+        for spec in (
             *(control(name, edit, model_seed=seed) for name in ("copy", "nearest")),
             *(tuned(title, edit, count, model_seed=seed) for title in contenders(edit) for count in calls),
             *(published(edit, count, model_seed=seed) for count in calls),
@@ -81,7 +81,7 @@ def on_a_pipeline(steps: int) -> list[Spec]:
         "ode_inversion": {},
         "rf_inversion": {"gamma": 0.5, "eta": 0.9, "stop": 6 / 28},
     }
-    return [trial("edit_photographs", method=name, steps=steps, options=one) for name, one in settings.items()]
+    return [trial("edit_photographs", method=name, steps=steps, options=spec) for name, spec in settings.items()]
 
 
 PHOTOGRAPHS = NeuralExperiment(
@@ -99,7 +99,7 @@ EXPERIMENT = register_experiment(
         name="rf_inversion",
         pretrained=PHOTOGRAPHS,
         summary="RF-Inversion, SDEdit and other inversions on edits of MNIST: quality against calls of the network.",
-        trials=[one for seed in range(3) for one in arms(seed, *CALLS)],
+        trials=[spec for seed in range(3) for spec in arms(seed, *CALLS)],
         replications=500,
         seed=8,
         claim="With a pull towards the image, inversion by a rectified flow edits better (Rout et al., ICLR 2025).",

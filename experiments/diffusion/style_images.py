@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 __all__ = ["TAKES", "StyleMnist", "checked_options"]
 
 _STEERED = ("inner", "rate", "optimiser", "until")
-TAKES: Mapping[str, tuple[str, ...]] = {  # what each method may be told
+TAKES: Mapping[str, tuple[str, ...]] = {  # the parameters of each method
     "copy": (),
     "none": (),
     "guidance": ("weight",),

@@ -46,4 +46,4 @@ class TunedMethod:
 
     def candidates(self, task: Spec, calls: int, **more: Any) -> list[Spec]:
         """Every candidate with about so many calls of the network, on validation images."""
-        return [self.with_calls(task, calls, one, part="validation", **more) for one in self.grid]
+        return [self.with_calls(task, calls, setting, part="validation", **more) for setting in self.grid]

@@ -8,11 +8,8 @@ in the paper's own tables; common words in place of rare ones; all words; and th
 No gain from anchors showed. The quick size has a language of half as many words, which is learnt in 120 steps. With 20
 languages, two stages without anchors miss 0.217 nats per word, at most. ADLM misses 0.0003 +- 0.0003 less with the
 paper's gamma of 0.003, 0.002 +- 0.002 less with 0.1, and 0.004 +- 0.005 less with 1; with the deciding word as its
-anchor 0.001 +- 0.004 more. One network misses 0.185, an autoregressive one 0.138.
-
-After 1500 steps of 48 texts in 5 languages of the full size (50 CPU minutes, an earlier version of the networks) ADLM
-missed 0.0902, two stages without anchors 0.0903 (paired difference 0.00005 [-0.00005, 0.00016]), one network 0.084, the
-autoregressive one 0.061. The paper's networks are a thousand times larger.
+anchor 0.001 +- 0.004 more. One network misses 0.185, an autoregressive one 0.138. The paper's networks are a
+thousand times larger.
 
 `adlm_text` asks the same of real text, and so does this study with ``--model``.
 """

@@ -50,7 +50,7 @@ class LanguageModel:
         texts: Texts in each step.
         lr: Learning rate of Adam.
         length: Tokens of a text.
-        heads: Of attention.
+        heads: Number of attention heads.
         text: File or folder with text of your own; ``--text`` sets it.
         text_digest: Digest that it must have, filled in where the trial is declared.
         model: Folder of a pre-trained model, whose tokenizer cuts the text; ``--model`` sets it. Without it, every
@@ -142,10 +142,10 @@ class LanguageModel:
             check_model(self.model, self.weights)
         if self.text and digest_of(whole_text(self.text)) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
-        found = len(tokens_of(self.text, self.text_digest, self.model, self.weights).text)
-        if found < (least := 20 * self.length):
+        available = len(tokens_of(self.text, self.text_digest, self.model, self.weights).text)
+        if available < (least := 20 * self.length):
             raise BadParameter(
-                f"text: it has {found} tokens, expected {least} or more: give more text, or lower length"
+                f"text: it has {available} tokens, expected {least} or more: give more text, or lower length"
             )
 
     def run(self, batch: Batch) -> None:
@@ -178,7 +178,7 @@ class LanguageModel:
             batch.log(self.steps, "perplexity", surprise.exp())
         if bool(texts.entropy.isfinite().all()):
             batch.log(self.steps, "excess", surprise - texts.entropy)
-        batch.keep("written", appeared, words=[texts.spell(one) for one in written.tolist()])
+        batch.keep("written", appeared, words=[texts.spell(text) for text in written.tolist()])
 
     def _source(self, batch: Batch) -> Texts:
         from .own_text import tokens_of
@@ -195,7 +195,7 @@ def _alone(texts: Tensor) -> Tensor:
     import torch
 
     most = int(texts.max()) + 1
-    counts = torch.stack([torch.bincount(one.reshape(-1), minlength=most) for one in texts])
+    counts = torch.stack([torch.bincount(text.reshape(-1), minlength=most) for text in texts])
     share = counts.double() / counts.sum(-1, keepdim=True)
     entropy: Tensor = -torch.special.xlogy(share, share).sum(-1)
     return entropy
@@ -226,10 +226,10 @@ class AnchoredTables:
 
         from .counted_tables import Star, surprise_of_tables
 
-        found = []
+        excess = []
         for seed in batch.noise("language").seeds():
             random = np.random.default_rng(seed)
             star = Star(random)
             known, new = star.draw(random, self.texts), star.draw(random, 2000)
-            found.append(surprise_of_tables(known, new, anchored=self.context == "anchor") - star.entropy)
-        batch.log(self.texts, "excess", np.array(found))
+            excess.append(surprise_of_tables(known, new, anchored=self.context == "anchor") - star.entropy)
+        batch.log(self.texts, "excess", np.array(excess))

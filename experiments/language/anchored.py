@@ -78,12 +78,12 @@ def anchored_loss(
         hidden_only: Only where they are hidden, as in the paper; its code also counts the others.
         text_weight: Weight of the others, (N,); by default that of the tokens that are hidden in their text.
     """
-    found = (surprise(without_mask(logits), x) * weight).sum(-1)
+    denoising = (surprise(without_mask(logits), x) * weight).sum(-1)
     if gamma == 0:
-        return found.mean() / x.shape[-1]
+        return denoising.mean() / x.shape[-1]
     counted = weight if hidden_only else (weight.amax(-1) if text_weight is None else text_weight)[..., None]
-    told = (surprise(y.log_softmax(-1), x) * counted * anchors).sum(-1)
-    return torch.mean(found + gamma * told) / x.shape[-1]
+    anchoring = (surprise(y.log_softmax(-1), x) * counted * anchors).sum(-1)
+    return torch.mean(denoising + gamma * anchoring) / x.shape[-1]
 
 
 def warmed(gamma: float, step: int, steps: int) -> float:

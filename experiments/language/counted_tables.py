@@ -1,7 +1,7 @@
 """Why anchors could help, with tables in place of networks (Rout et al. 2025, Proposition 4.4).
 
 A *star*: the first of five tokens decides how often each of the others comes. A model that looks at all tokens before
-a place has 6^5 - 1 = 7775 numbers to learn from counts; one that looks at the anchor alone has 125, and needs fewer
+a token has 6^5 - 1 = 7775 numbers to learn from counts; one that looks at the anchor alone has 125, and needs fewer
 texts for the same likelihood.
 """
 
@@ -42,12 +42,12 @@ class Star:
 def surprise_of_tables(known: IntArray, new: IntArray, *, anchored: bool) -> float:
     """Mean ``-log p`` of new texts (n, 5) after counting known ones: by the anchor, or by all tokens before each."""
     total = 0.0
-    for place in range(new.shape[1]):
-        context = [0][:place] if anchored else list(range(place))
+    for position in range(new.shape[1]):
+        context = [0][:position] if anchored else list(range(position))
         counts = np.full((_TOKENS,) * (len(context) + 1), _SMOOTHING)
-        np.add.at(counts, tuple(known[:, [*context, place]].T), 1)
+        np.add.at(counts, tuple(known[:, [*context, position]].T), 1)
         chances = counts / counts.sum(-1, keepdims=True)
-        total -= float(np.log(chances[tuple(new[:, [*context, place]].T)]).mean())
+        total -= float(np.log(chances[tuple(new[:, [*context, position]].T)]).mean())
     return total
 
 

@@ -96,7 +96,7 @@ def sampled(denoise: Denoiser, length: int, tokens: int, steps: int, remask: flo
     for i in range(steps, 0, -1):
         each = earlier(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)  # (states, L, K)
         moves = torch.ones(len(states), len(states), dtype=torch.float64)
-        for place in range(length):
-            moves *= each[:, place][:, states[:, place]]
+        for position in range(length):
+            moves *= each[:, position][:, states[:, position]]
         chance = chance @ moves
     return {tuple(text): float(p) for text, p in zip(states.tolist(), chance, strict=True) if tokens not in text}

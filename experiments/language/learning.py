@@ -58,8 +58,8 @@ def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
     def loss(net: Callable[..., Any], x: Tensor, z: Tensor, weight: Tensor, anchors: Tensor) -> Tensor:
         if autoregressive:
             return surprise(net(x).log_softmax(-1), x).mean()
-        found = net(z)
-        logits, y = found if isinstance(found, tuple) else (found, found)
+        output = net(z)
+        logits, y = output if isinstance(output, tuple) else (output, output)
         weighs = warmed(gamma, next(done) // parts, trial.steps) if trial.released else gamma
         return anchored_loss(logits, y, x, weight, anchors, weighs, hidden_only=not trial.released)
 
@@ -83,13 +83,13 @@ def judge(method: str, nets: Networks, x: Tensor, masks: Noise) -> Tensor:
     some = 1 + _AT_ONCE // (8 * x.shape[-1] * (_mask(nets) + 1))  # texts at once
     if method == "autoregressive":
         return torch.cat([surprise(nets(x).double().log_softmax(-1), x) for x in x.split(some, 1)], 1).mean((-2, -1))
-    found = []
+    surprises = []
     for _ in range(4):
         z, weight = _hidden(x, _mask(nets), masks)
         parts = zip(z.split(some, 1), x.split(some, 1), strict=True)
         each = torch.cat([surprise(without_mask(_logits(nets, z).double()), x) for z, x in parts], 1)
-        found.append((each * weight).mean((-2, -1)))
-    return torch.stack(found).mean(0)
+        surprises.append((each * weight).mean((-2, -1)))
+    return torch.stack(surprises).mean(0)
 
 
 def write(method: str, nets: Networks, length: int, noise: Noise) -> tuple[Tensor, Tensor]:
@@ -110,16 +110,16 @@ def write(method: str, nets: Networks, length: int, noise: Noise) -> tuple[Tenso
 
 def _from_left_to_right(nets: Networks, z: Tensor, uniforms: Iterator[Tensor]) -> Iterator[Tensor]:
     mask = _mask(nets)
-    for place, uniform in enumerate(uniforms):
-        chance = nets(z[:, None])[:, 0, place, :mask].double().softmax(-1)
-        z = z.index_copy(1, torch.tensor([place], device=z.device), drawn(chance, uniform[:, place])[:, None])
+    for position, uniform in enumerate(uniforms):
+        chance = nets(z[:, None])[:, 0, position, :mask].double().softmax(-1)
+        z = z.index_copy(1, torch.tensor([position], device=z.device), drawn(chance, uniform[:, position])[:, None])
         yield z
 
 
 def _logits(nets: Networks, z: Tensor) -> Tensor:
     """Of the last network, for texts with masks (B, N, L)."""
-    found = nets(z)
-    logits: Tensor = found[0] if isinstance(found, tuple) else found
+    output = nets(z)
+    logits: Tensor = output[0] if isinstance(output, tuple) else output
     return logits
 
 

@@ -4,7 +4,7 @@ At time t a token is still there with probability alpha_t = 1 - t; else the mask
 an earlier s, a hidden token is found with probability (t - s) / t, and drawn from what the network predicts. The
 likelihood of a text x is bounded by
 
-    -log p(x) <= NELBO(x) = sum over steps of (t - s) / t E[ sum over hidden places l of -log p_l(x_l | z_t) ]
+    -log p(x) <= NELBO(x) = sum over steps of (t - s) / t E[ sum over hidden tokens l of -log p_l(x_l | z_t) ]
 
 which for infinitely many steps is the mean over k = 1 .. L of L / k times the inner sum, with any k tokens hidden.
 
@@ -33,7 +33,7 @@ _NEVER = -1e6  # log-probability of the mask: a text has none
 
 
 def substitute(logits: Tensor, z: Tensor) -> Tensor:
-    """From what a network gives to a denoiser's answer: no mask is ever predicted, and what can be seen is certain."""
+    """From what a network gives to a denoiser's output: no mask is ever predicted, and what can be seen is certain."""
     known = torch.full_like(logits, _NEVER).scatter(-1, z[..., None], 0.0)
     return torch.where((z == logits.shape[-1] - 1)[..., None], without_mask(logits), known)
 
@@ -69,7 +69,7 @@ def earlier(log_p: Tensor, z: Tensor, t: float, s: float, remask: float = 0.0) -
     """Probabilities (..., L, K) of the tokens at time s < t, where those at t are z (..., L).
 
     Args:
-        log_p: The denoiser's answer to z.
+        log_p: The denoiser's output for z.
         z: The tokens now.
         t: The time now.
         s: The earlier time.
@@ -83,9 +83,9 @@ def earlier(log_p: Tensor, z: Tensor, t: float, s: float, remask: float = 0.0) -
     if not 0 <= remask <= min(1.0, s / (1 - t) if t < 1 else 1.0):
         raise BadParameter(f"remask must lie in [0, s / (1 - t)], got {remask:g} at t = {t:g}, s = {s:g}")
     mask = log_p.shape[-1] - 1
-    found = ((1 - s) - (1 - remask) * (1 - t)) / t
-    if_hidden, if_seen = found * log_p.exp(), (1 - remask) * log_p.exp()
-    if_hidden[..., mask], if_seen[..., mask] = 1 - found, remask
+    revealed = ((1 - s) - (1 - remask) * (1 - t)) / t
+    if_hidden, if_seen = revealed * log_p.exp(), (1 - remask) * log_p.exp()
+    if_hidden[..., mask], if_seen[..., mask] = 1 - revealed, remask
     return torch.where((z == mask)[..., None], if_hidden, if_seen)
 
 

@@ -34,7 +34,7 @@ def cut(texts: Mapping[str, str], tokenizer: Any, length: int) -> list[Tensor]:
     Raises:
         BadParameter: A subject has fewer than four passages.
     """
-    found = []
+    passages = []
     for name, text in texts.items():
         tokens = torch.tensor(tokenizer(text, add_special_tokens=False, verbose=False)["input_ids"], dtype=torch.long)
         if len(tokens) < 4 * length:
@@ -42,8 +42,8 @@ def cut(texts: Mapping[str, str], tokenizer: Any, length: int) -> list[Tensor]:
                 f"text: '{name}' has {len(tokens)} tokens, expected {4 * length} or more: add text, take the subject "
                 "out, or lower the length"
             )
-        found.append(tokens[: len(tokens) // length * length].reshape(-1, length))
-    return found
+        passages.append(tokens[: len(tokens) // length * length].reshape(-1, length))
+    return passages
 
 
 def split(subjects: list[Tensor], noise: Noise) -> tuple[Passages, Passages, Passages]:

@@ -48,7 +48,7 @@ class Predictor(nn.Module):
         self.model, self.mask = model, mask
 
     def forward(self, tokens: Tensor) -> Tensor:
-        """Logits of the answers, (N, K, vocabulary)."""
+        """Logits of the tokens asked for, (N, K, vocabulary)."""
         if self.mask is None:
             return self.model(input_ids=tokens, use_cache=False).logits
         logits: Tensor = self.model(input_ids=tokens).logits.unflatten(1, (-1, _APART))
@@ -57,7 +57,7 @@ class Predictor(nn.Module):
 
 
 def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor]:
-    """What to ask a model about passages (..., N, L): tokens, and the right answers, (..., N, K, 1).
+    """What to ask a model about passages (..., N, L): tokens, and the right ones, (..., N, K, 1).
 
     Where a mask hides tokens, there are four questions for each passage, each about another quarter of its tokens; up
     to three tokens at the end are left out.
@@ -65,11 +65,11 @@ def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor
     if mask is None:
         return passages[..., :-1], passages[..., 1:, None]
     passages = passages[..., : passages.shape[-1] // _APART * _APART]
-    place = torch.arange(passages.shape[-1], device=passages.device) % _APART
-    hidden = place == torch.arange(_APART, device=passages.device)[:, None]
+    position = torch.arange(passages.shape[-1], device=passages.device) % _APART
+    hidden = position == torch.arange(_APART, device=passages.device)[:, None]
     asked = torch.where(hidden, mask, passages[..., None, :])
-    answers = passages.reshape(*passages.shape[:-1], -1, _APART).mT
-    return asked.flatten(-3, -2), answers.flatten(-3, -2)[..., None]
+    targets = passages.reshape(*passages.shape[:-1], -1, _APART).mT
+    return asked.flatten(-3, -2), targets.flatten(-3, -2)[..., None]
 
 
 def finds_hidden_words(config: Any) -> bool:
@@ -152,8 +152,8 @@ def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int =
     model = Predictor(GPT2LMHeadModel(config)).to(passages.device)
 
     def loss() -> Tensor:
-        asked, answers = questions(passages[torch.randint(len(passages), (32,), device=passages.device)])
-        return nn.functional.cross_entropy(model(asked).flatten(0, 1), answers.flatten())
+        asked, targets = questions(passages[torch.randint(len(passages), (32,), device=passages.device)])
+        return nn.functional.cross_entropy(model(asked).flatten(0, 1), targets.flatten())
 
     descend(loss, AdamW(model.parameters(), lr=5e-3), steps)
     return model.model.eval()

@@ -71,7 +71,7 @@ class PretrainedLanguage:
         batch.weights.append(f"model: {digest_of(model)}")
         masked = finds_hidden_words(model.config)
         ends = _beginning(tokenizer, masked), tokenizer.sep_token_id if masked else None
-        predict, found = partial(_logits, model, *ends), []
+        predict, surprises = partial(_logits, model, *ends), []
         for passage, seed in zip(self._passages(batch), batch.noise("masks").seeds(), strict=True):
             tokens = tokenizer(passage, add_special_tokens=False, verbose=False)["input_ids"]
             check_tokens(tokens, tokenizer, model.config, around=2 if masked else 1)
@@ -82,9 +82,9 @@ class PretrainedLanguage:
                 )
             x = torch.tensor(tokens, device=batch.device)
             with torch.no_grad():
-                found.append(_bounded(predict, x, tokenizer.mask_token_id, seed) if masked else _exact(predict, x))
-        batch.log(0, "surprise_per_character", torch.stack([one.sum() for one in found]) / self.length)
-        batch.log(0, "perplexity", torch.stack([one.mean().exp() for one in found]))
+                surprises.append(_bounded(predict, x, tokenizer.mask_token_id, seed) if masked else _exact(predict, x))
+        batch.log(0, "surprise_per_character", torch.stack([of_tokens.sum() for of_tokens in surprises]) / self.length)
+        batch.log(0, "perplexity", torch.stack([of_tokens.mean().exp() for of_tokens in surprises]))
 
     def _passages(self, batch: Batch) -> list[str]:
         """What each replication reads."""

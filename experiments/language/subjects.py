@@ -43,21 +43,21 @@ def subjects(folder: str = "") -> dict[str, str]:
         raise BadParameter(f"text: {folder} is a file: give a folder with a file for each subject, at least two")
     if not Path(folder).is_dir():
         raise BadParameter(f"text: there is no folder {folder}")
-    found = {entry.name: _read(entry) for entry in sorted(Path(folder).iterdir()) if entry.name[0] != "."}
-    if len(found) < 2:
+    texts = {entry.name: _read(entry) for entry in sorted(Path(folder).iterdir()) if entry.name[0] != "."}
+    if len(texts) < 2:
         raise BadParameter(f"text: {folder} needs a file or a subfolder for each subject, and at least two of them")
-    return found
+    return texts
 
 
-def whole_text(place: str) -> str:
+def whole_text(location: str) -> str:
     """The text of a file, or of all files in a folder.
 
     Raises:
         BadParameter: There is nothing, or a file is not text.
     """
-    if not Path(place).exists():
-        raise BadParameter(f"text: there is no file or folder {place}")
-    return _read(Path(place))
+    if not Path(location).exists():
+        raise BadParameter(f"text: there is no file or folder {location}")
+    return _read(Path(location))
 
 
 def digest_of(text: str | Sequence[tuple[str, str]]) -> str:
@@ -65,14 +65,14 @@ def digest_of(text: str | Sequence[tuple[str, str]]) -> str:
     return hashlib.sha256(repr(text).encode()).hexdigest()[:16]
 
 
-def digest_of_text(place: str) -> str:
+def digest_of_text(location: str) -> str:
     """Hash of the text of a file, or of a folder by subject."""
-    return digest_of(whole_text(place) if Path(place).is_file() else list(subjects(place).items()))
+    return digest_of(whole_text(location) if Path(location).is_file() else list(subjects(location).items()))
 
 
-def texts_in(place: str) -> list[str]:
+def texts_in(location: str) -> list[str]:
     """The text of a file, or of each subject in a folder."""
-    return [whole_text(place)] if place and Path(place).is_file() else list(subjects(place).values())
+    return [whole_text(location)] if location and Path(location).is_file() else list(subjects(location).values())
 
 
 def _read(entry: Path) -> str:
@@ -100,5 +100,5 @@ def _first_paragraphs(module: str) -> Iterator[str]:
     assert spec is not None and spec.submodule_search_locations, f"{package} is no package"
     folder = Path(spec.submodule_search_locations[0], *parts)
     for path in sorted(path for path in folder.rglob("*.py") if "tests" not in path.parts):
-        for found in _FIRST_PARAGRAPH.finditer(path.read_text(encoding="utf-8")):
-            yield " ".join(found[1].split())
+        for paragraph in _FIRST_PARAGRAPH.finditer(path.read_text(encoding="utf-8")):
+            yield " ".join(paragraph[1].split())

@@ -70,8 +70,8 @@ class RareWord:
         rare = (others[..., 0] * self.words).long()
         reached = self._table.cumsum(-1).gather(1, rare[..., None].expand(*rare.shape, self.words))
         common = (uniforms[..., None] > reached[..., None, :]).sum(-1).clamp_max(self.words - 1)
-        place = (others[..., 1] * self.length).long()
-        return (self.words + common).scatter(-1, place[..., None], rare[..., None])
+        position = (others[..., 1] * self.length).long()
+        return (self.words + common).scatter(-1, position[..., None], rare[..., None])
 
     held_out = draw
 
@@ -127,7 +127,7 @@ class Pieces:
         tokens = self.tokens - 1
         alone = torch.bincount(self._train.reshape(-1), minlength=tokens).double()
         alone = (alone + 0.5) / (alone + 0.5).sum()
-        before, after, found = x[..., :-1], x[..., 1:], x.new_zeros(x[..., 1:].shape, dtype=alone.dtype)
+        before, after, log_p = x[..., :-1], x[..., 1:], x.new_zeros(x[..., 1:].shape, dtype=alone.dtype)
         for some in before.unique().split(_AT_ONCE // tokens + 1):  # a table of all pairs may be too large
             row = torch.full((tokens,), -1, device=x.device)
             row[some] = torch.arange(len(some), device=x.device)
@@ -135,8 +135,8 @@ class Pieces:
             seen = (first * tokens + second)[first >= 0]
             pairs = torch.bincount(seen, minlength=len(some) * tokens).double().reshape(-1, tokens) + 5 * alone
             asked = row[before] >= 0
-            found[asked] = (pairs / pairs.sum(-1, keepdim=True)).log()[row[before][asked], after[asked]]
-        return -(alone.log()[x[..., 0]].sum(-1) + found.sum((-2, -1))) / x[0].numel()
+            log_p[asked] = (pairs / pairs.sum(-1, keepdim=True)).log()[row[before][asked], after[asked]]
+        return -(alone.log()[x[..., 0]].sum(-1) + log_p.sum((-2, -1))) / x[0].numel()
 
 
 def characters(text: str) -> Tokens:

@@ -17,27 +17,27 @@ class Block(nn.Module):
     """Attention and a perceptron, each added to the stream after a norm, as in GPT-2.
 
     Args:
-        width: Of the stream.
-        heads: Of attention; the width is a multiple of them.
+        width: Width of the stream.
+        heads: Number of attention heads; the width is a multiple of them.
     """
 
     def __init__(self, width: int, heads: int = HEADS) -> None:
         super().__init__()
         self.heads = heads
         self.norms = nn.ModuleList(nn.LayerNorm(width) for _ in range(2))
-        self.asks, self.answers = nn.Linear(width, 3 * width), nn.Linear(width, width)
+        self.qkv, self.out = nn.Linear(width, 3 * width), nn.Linear(width, width)
         self.perceptron = nn.Sequential(nn.Linear(width, 4 * width), nn.GELU(), nn.Linear(4 * width, width))
-        nn.init.xavier_uniform_(self.asks.weight)
-        nn.init.zeros_(self.asks.bias)
-        nn.init.zeros_(self.answers.bias)
+        nn.init.xavier_uniform_(self.qkv.weight)
+        nn.init.zeros_(self.qkv.bias)
+        nn.init.zeros_(self.out.bias)
 
     def forward(self, h: Tensor, weights: Tensor | None) -> Tensor:
-        """The next stream (N, L, width); ``weights`` (heads or 1, L, L) are added to the attention between places."""
-        parts = self.asks(self.norms[0](h)).unflatten(-1, (3, self.heads, -1)).movedim(1, -2)  # (N, 3, heads, L, d)
+        """The next stream (N, L, width); ``weights`` (heads or 1, L, L) are added to the scores of attention."""
+        parts = self.qkv(self.norms[0](h)).unflatten(-1, (3, self.heads, -1)).movedim(1, -2)  # (N, 3, heads, L, d)
         query, key, value = parts.unbind(1)
         scores = query @ key.mT / math.sqrt(query.shape[-1])
         shares = (scores if weights is None else scores + weights).softmax(-1)
-        h = h + self.answers((shares @ value).transpose(1, 2).flatten(2))
+        h = h + self.out((shares @ value).transpose(1, 2).flatten(2))
         added: Tensor = self.perceptron(self.norms[1](h))
         return h + added
 
@@ -47,13 +47,13 @@ class Blocks(nn.Module):
 
     Args:
         length: Tokens of a text, L.
-        width: Of the stream between blocks.
-        blocks: How many.
-        tokens: Outputs for each place, K.
-        backwards_only: Whether a place sees only those before it, and itself.
-        near: Whether attention also learns a weight for each distance between places (Raffel et al. 2020). Small
-            networks find out about neighbours much sooner with it.
-        heads: Of attention.
+        width: Width of the stream between blocks.
+        blocks: Number of blocks.
+        tokens: Outputs for each position, K.
+        backwards_only: Whether a position sees only those before it, and itself.
+        near: Whether attention also learns a weight for each distance between positions (Raffel et al. 2020).
+            Small networks find out about neighbours much sooner with it.
+        heads: Number of attention heads.
     """
 
     barred: Tensor | None
@@ -70,7 +70,7 @@ class Blocks(nn.Module):
         heads: int = HEADS,
     ) -> None:
         super().__init__()
-        self.places = nn.Parameter(0.02 * torch.randn(length, width))
+        self.positions = nn.Parameter(0.02 * torch.randn(length, width))
         self.blocks = nn.ModuleList(Block(width, heads) for _ in range(blocks))
         self.out = nn.Sequential(nn.LayerNorm(width), nn.Linear(width, tokens))
         barred = torch.full((length, length), -torch.inf).triu(1) if backwards_only else None
@@ -79,15 +79,15 @@ class Blocks(nn.Module):
 
     def forward(self, h: Tensor) -> Tensor:
         """Logits (N, L, K) from vectors h (N, L, width)."""
-        h = h + self.places
+        h = h + self.positions
         for i, block in enumerate(self.blocks):
             h = block(h, self.barred if self.distances is None else self._weights(self.distances[i]))
         return self.out(h)
 
     def _weights(self, distances: Tensor) -> Tensor:
-        """What is added to the attention between places, (heads, L, L)."""
-        place = torch.arange(len(self.places), device=distances.device)
-        weights = distances[:, place[:, None] - place + len(place) - 1]
+        """What is added to the attention between positions, (heads, L, L)."""
+        position = torch.arange(len(self.positions), device=distances.device)
+        weights = distances[:, position[:, None] - position + len(position) - 1]
         return weights if self.barred is None else weights + self.barred
 
 

@@ -68,8 +68,8 @@ class Replies:
     def known(self, readers: Readers) -> float:
         """Share of held-out questions where the right reply looks better than every other."""
         with torch.no_grad():
-            said = readers(self.asked.flatten(1, 2)).unflatten(1, self.asked.shape[1:3])
-        return float((said[..., 0] > said[..., 1:].amax(-1)).double().mean())
+            scores = readers(self.asked.flatten(1, 2)).unflatten(1, self.asked.shape[1:3])
+        return float((scores[..., 0] > scores[..., 1:].amax(-1)).double().mean())
 
 
 def speakers(text: str) -> list[list[Turn]]:
@@ -78,30 +78,30 @@ def speakers(text: str) -> list[list[Turn]]:
     Raises:
         BadParameter: There are none, or a line is none of such a file.
     """
-    found: dict[tuple[str, ...], list[Turn]] = {}
+    by_speaker: dict[tuple[str, ...], list[Turn]] = {}
     about: list[str] = []
-    said: list[str] = []
+    history: list[str] = []
     turns: list[Turn] = []
     for number, line in enumerate([*whole_text(text).splitlines(), "1"], start=1):  # as if another one began
-        place, _, rest = line.partition(" ")
-        if place == "1":
-            found.setdefault(tuple(sorted(about)), []).extend(turns)
-            about, said, turns = [], [], []
+        turn_number, _, rest = line.partition(" ")
+        if turn_number == "1":
+            by_speaker.setdefault(tuple(sorted(about)), []).extend(turns)
+            about, history, turns = [], [], []
         if "\t" not in rest:
             about.append(rest)
             continue
         heard, reply, *_, choice = rest.split("\t")
-        others = [one for one in choice.split("|") if one != reply]
-        if not place.isdigit() or len(others) in (0, len(choice.split("|"))):
+        others = [candidate for candidate in choice.split("|") if candidate != reply]
+        if not turn_number.isdigit() or len(others) in (0, len(choice.split("|"))):
             raise BadParameter(f"text: line {number} of {text} has no replies to choose from, the right one among them")
-        said.append(heard)
-        turns.append(Turn(" ".join(said), [reply, *others]))
-        said.append(reply)
-    if not any(found.values()):
+        history.append(heard)
+        turns.append(Turn(" ".join(history), [reply, *others]))
+        history.append(reply)
+    if not any(by_speaker.values()):
         raise BadParameter(
             f"text: {text} has no dialogues: give a folder with a file for each subject, or a file like ConvAI2"
         )
-    return sorted(filter(None, found.values()), key=len, reverse=True)
+    return sorted(filter(None, by_speaker.values()), key=len, reverse=True)
 
 
 def questions(text: str, tokenizer: Any, length: int, count: int) -> list[Tensor]:
@@ -110,10 +110,10 @@ def questions(text: str, tokenizer: Any, length: int, count: int) -> list[Tensor
     Of each reply, and what was said before it, the last tokens are read. Turns with fewer tokens are left out.
 
     Args:
-        text: The file.
-        tokenizer: Of the model.
-        length: How many tokens.
-        count: How many speakers.
+        text: File of dialogues.
+        tokenizer: The model's tokenizer.
+        length: Tokens that are read of each turn.
+        count: Number of speakers.
 
     Raises:
         BadParameter: There are not so many with enough turns.
@@ -121,32 +121,32 @@ def questions(text: str, tokenizer: Any, length: int, count: int) -> list[Tensor
     between = next((end for end in (tokenizer.sep_token_id, tokenizer.eos_token_id) if end is not None), None)
 
     def tokens(words: list[str]) -> list[list[int]]:
-        found: list[list[int]] = tokenizer(words, add_special_tokens=False, verbose=False)["input_ids"]
-        return found
+        ids: list[list[int]] = tokenizer(words, add_special_tokens=False, verbose=False)["input_ids"]
+        return ids
 
     def asked(turn: Turn) -> list[list[int]]:
         before = tokens([turn.before])[0] + ([] if between is None else [between])
         return [(before + reply)[-length:] for reply in tokens([f" {reply}" for reply in turn.replies])]
 
-    found = []
+    usable = []
     for turns in speakers(text):
         full = [rows for rows in map(asked, turns) if min(map(len, rows)) == length]
         if len(full) >= _LEAST:
-            found.append(torch.tensor(full))
-        if len(found) == count:
-            return found
+            usable.append(torch.tensor(full))
+        if len(usable) == count:
+            return usable
     raise BadParameter(
-        f"text: {len(found)} speakers have {_LEAST} turns of {length} tokens, expected {count} of them: lower length, "
-        "readers or new"
+        f"text: {len(usable)} speakers have {_LEAST} turns of {length} tokens, expected {count} of them: lower "
+        "length, readers or new"
     )
 
 
-def draw_speakers(noise: Noise, found: list[Tensor], groups: Sequence[tuple[int, int]]) -> list[Replies]:
+def draw_speakers(noise: Noise, speakers: list[Tensor], groups: Sequence[tuple[int, int]]) -> list[Replies]:
     """Divide speakers by lot into groups of so many, each of whom has answered so many questions."""
-    order, parts = iter(noise.permutation(len(found))[0].tolist()), []
+    order, parts = iter(noise.permutation(len(speakers))[0].tolist()), []
     for count, answered in groups:
-        own = [found[next(order)].to(noise.device) for _ in range(count)]
-        held_out = min(_ASKED, *(len(one) // _HELD_OUT for one in own))
-        asked = torch.stack([one[-held_out:] for one in own])  # the last: others of the same dialogue say the same
-        parts.append(Replies([one[: -(len(one) // _HELD_OUT)][:answered] for one in own], asked))
+        own = [speakers[next(order)].to(noise.device) for _ in range(count)]
+        held_out = min(_ASKED, *(len(turns) // _HELD_OUT for turns in own))
+        asked = torch.stack([turns[-held_out:] for turns in own])  # the last: others of the same dialogue say the same
+        parts.append(Replies([turns[: -(len(turns) // _HELD_OUT)][:answered] for turns in own], asked))
     return parts

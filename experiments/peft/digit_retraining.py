@@ -91,8 +91,8 @@ def reptile(
     """Move the base towards what a few SGD steps make of it for each task; Adam takes the outer steps.
 
     Args:
-        base: The networks.
-        tasks: Tasks.
+        base: Networks to start from, one for each replication.
+        tasks: Samples and labels of each task.
         outer: Outer steps, each over all tasks.
         outer_lr: Learning rate of Adam.
         inner: SGD steps of a task's copy.
@@ -126,7 +126,7 @@ def fine_tune(
     """Fit one fresh adapter to each new task, with the base kept.
 
     Args:
-        base: The networks.
+        base: Networks to start from, one for each replication.
         tasks: Samples to fit.
         test: Samples to measure on.
         noise: Draws the starts of the adapters.
@@ -184,10 +184,10 @@ def _means(nets: Networks, tasks: TaskSet, own: Weights, judge: Callable[[Tensor
     """``judge`` of a task's logits (N, 2) and labels (N,), on average over its samples: (B, T).
 
     Args:
-        nets: The networks.
-        tasks: Tasks.
+        nets: One network for each replication.
+        tasks: Samples and labels of each task.
         own: Weights that each task has alone; the others are shared.
-        judge: Says a number of each sample.
+        judge: Returns a number for each sample.
     """
     same = tasks.x.shape[1] == 1  # all tasks see the same samples
 

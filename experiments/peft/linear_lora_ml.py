@@ -46,17 +46,19 @@ class Retrained:
 
 def remarks(*, d: int, k: int, tasks: int) -> list[str]:
     """What the theory does not promise for such a setting, in words; empty where it promises recovery."""
-    said = []
+    doubts = []
     if tasks == 1:
-        said.append("tasks=1: the base cannot be told from the only task's own part; use at least 3 tasks")
+        doubts.append("tasks=1: the base cannot be told from the only task's own part; use at least 3 tasks")
     if tasks == 2:
-        said.append(
+        doubts.append(
             f"tasks=2: the base is found up to a matrix of rank {2 * k} only; fine-tune at rank 3k = {3 * k}, where "
             "standard retraining does as well"
         )
     if d < 3 * k:
-        said.append(f"d={d} is less than 3k = {3 * k}: the tasks' own parts cannot be independent, nothing is promised")
-    return said
+        doubts.append(
+            f"d={d} is less than 3k = {3 * k}: the tasks' own parts cannot be independent, nothing is promised"
+        )
+    return doubts
 
 
 def fine_tuning_rank(*, k: int, tasks: int) -> int:

@@ -60,10 +60,10 @@ def draw_tasks(noise: Noise, *, d: int = 10, k: int = 1, tasks: int = 3) -> Line
     """Draw A* = (G + G^T) / 2 and U_t*, all of standard normal entries, for T tasks to learn from and one new task.
 
     Args:
-        noise: The replications.
+        noise: One stream for each replication.
         d: Dimension.
         k: Rank of each task's own part.
-        tasks: T.
+        tasks: Number of tasks T.
     """
     checks.at_least("tasks", tasks, 1, "retraining needs a task")
     checks.at_least("d", d, 1)

@@ -114,8 +114,8 @@ class MetaLoraText(ReadsText):
         import torch
 
         torch.manual_seed(batch.torch_seed)  # weights of the small transformer, adapters and the order of passages
-        transformer, found = self._open(batch)
-        before, others, new = self._groups(found, batch)
+        transformer, subjects = self._open(batch)
+        before, others, new = self._groups(subjects, batch)
         best, chosen = -1.0, (transformer, 0.0, 0.0)
         for retraining_lr, rates in self.candidates():
             retrained = self._retrained(transformer, before, retraining_lr)
@@ -140,7 +140,7 @@ class MetaLoraText(ReadsText):
         factor = (max(self.rates) / least) ** (1 / max(count - 1, 1))
         return [(0.0, [_SCALE.get(self.method, 1.0) * least * factor**i for i in range(count)])]
 
-    def _groups(self, found: list[Tensor], batch: Batch) -> Sequence[Group]:
+    def _groups(self, subjects: list[Tensor], batch: Batch) -> Sequence[Group]:
         """Readers to retrain on, others to choose learning rates by, and new ones."""
         from bandits.experiments.language.passages import draw, split
 
@@ -148,11 +148,11 @@ class MetaLoraText(ReadsText):
         from .reader_tasks import Likes, draw_readers
 
         if self._speaks():
-            return draw_speakers(batch.noise("readers"), found, self._sizes(max(map(len, found))))
-        learn, *asked = split(found, batch.noise("passages"))
+            return draw_speakers(batch.noise("readers"), subjects, self._sizes(max(map(len, subjects))))
+        learn, *asked = split(subjects, batch.noise("passages"))
         choose, judge = (draw(passages, _ASKED, batch.noise("asked"))[0] for passages in asked)
         sizes = self._sizes(len(learn.subject))
-        marks = draw_readers(batch.noise("readers"), len(found), len(learn.subject), sizes)
+        marks = draw_readers(batch.noise("readers"), len(subjects), len(learn.subject), sizes)
         return [Likes(one, learn, ask) for one, ask in zip(marks, (choose, choose, judge), strict=True)]
 
     def _sizes(self, everything: int) -> list[tuple[int, int]]:

@@ -51,15 +51,15 @@ class Readers:
     def __call__(self, passages: Tensor) -> Tensor:
         """What each reader says of passages of its own (T, N, L): logits (T, N)."""
         with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
-            answers: Tensor = vmap(lambda own, x: functional_call(self._model, own, (x,)))(self.own, passages)
-        return answers[..., 0]
+            logits: Tensor = vmap(lambda own, x: functional_call(self._model, own, (x,)))(self.own, passages)
+        return logits[..., 0]
 
     def fit(self, draw: Callable[[], tuple[Tensor, Tensor]], *, steps: int, lr: float, shared_lr: float = 0.0) -> None:
-        """Take steps of AdamW on passages and answers that ``draw`` returns, (T, N, L) and (T, N).
+        """Take steps of AdamW on passages and likes that ``draw`` returns, (T, N, L) and (T, N).
 
         Args:
             draw: Called at each step.
-            steps: How many.
+            steps: Number of steps.
             lr: Learning rate of what each reader has alone; with 0 it stays as it is.
             shared_lr: Learning rate of what all share; with 0 it stays as it is.
         """
@@ -69,8 +69,8 @@ class Readers:
             weights.append({"params": [w.requires_grad_() for w in shared], "lr": shared_lr})
 
         def loss() -> Tensor:
-            passages, answers = draw()
-            return binary_cross_entropy_with_logits(self(passages), answers, reduction="none").mean(1)
+            passages, likes = draw()
+            return binary_cross_entropy_with_logits(self(passages), likes, reduction="none").mean(1)
 
         descend(loss, AdamW([group for group in weights if group["params"]], weight_decay=0), steps)
 

@@ -21,7 +21,7 @@ def homogeneity(code: Tensor, clusters: int) -> Tensor:
 
     Args:
         code: Codes from 0, (B, N); samples of a cluster stand together, and all clusters are equally large.
-        clusters: How many.
+        clusters: Number of clusters.
     """
     counts = one_hot(code.reshape(len(code), clusters, -1)).sum(2)
     return (counts.amax(-1) / counts.sum(-1)).mean(-1)
@@ -33,5 +33,5 @@ def agreement_with(labels: IntArray, z: Tensor) -> FloatArray:
     from sklearn.metrics import normalized_mutual_info_score
 
     k_means = KMeans(len(np.unique(labels)), n_init=3, random_state=0)
-    found = (k_means.fit_predict(points) for points in z.detach().double().cpu().numpy())
-    return np.array([normalized_mutual_info_score(labels, clusters) for clusters in found])
+    assignments = (k_means.fit_predict(points) for points in z.detach().double().cpu().numpy())
+    return np.array([normalized_mutual_info_score(labels, clusters) for clusters in assignments])

@@ -24,9 +24,9 @@ def images(data: str) -> tuple[Tensor, IntArray]:
 
     MNIST's pixels are means of 2 x 2.
     """
-    found = load_images(data)
-    x = torch.cat([found.train, found.validation, found.test])
-    labels = torch.cat([found.train_labels, found.validation_labels, found.test_labels])
+    image_set = load_images(data)
+    x = torch.cat([image_set.train, image_set.validation, image_set.test])
+    labels = torch.cat([image_set.train_labels, image_set.validation_labels, image_set.test_labels])
     x = functional.avg_pool2d(x, 2) if data == "mnist" else x
     return (x[:, 0].double() + 1) / 2, labels.numpy()
 

@@ -84,7 +84,7 @@ class Waves(nn.Module):
     Args:
         d: Dimension of x.
         frequency: Standard deviation of each coordinate of w, in radians per unit of x.
-        waves: How many.
+        waves: Number of waves.
     """
 
     w: Tensor

@@ -92,9 +92,9 @@ class MultitaskDigits:
         kinds = torch.nn.functional.one_hot(digit[new], 10).to(x.dtype)
         rows = torch.arange(batch.size, device=x.device)[:, None]
         features = features[:, new]
-        found = probe(features[rows, shown], kinds[shown] - 0.1, features[rows, asked])
+        predicted = probe(features[rows, shown], kinds[shown] - 0.1, features[rows, asked])
         batch.log(1, "images", self.labelled)
-        batch.log(1, "accuracy", (found.argmax(-1) == digit[new][asked]).double().mean(1))
+        batch.log(1, "accuracy", (predicted.argmax(-1) == digit[new][asked]).double().mean(1))
 
     def _old_tasks(self, x: Tensor, digit: Tensor, noise: Noise) -> Iterator[Draw]:
         """Tasks with labels 1 for a random half of the digits, and -1 for the others; both steps have own images."""

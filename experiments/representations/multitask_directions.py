@@ -81,9 +81,9 @@ class MultitaskDirections:
         x, new = noise("new task").normal(self.labelled, d), noise("test").normal(_ASKED, d)
         bias = noise("bias").normal(self.neurons)
         known, asked = (relu_features(W, bias, points) for points in (x, new))
-        found = probe(known, _new_task(x @ M.mT)[..., None], asked)[..., 0]
+        predicted = probe(known, _new_task(x @ M.mT)[..., None], asked)[..., 0]
         batch.log(1, "inputs", d)
-        batch.log(1, "accuracy", (found.sign() == _new_task(new @ M.mT)).double().mean(1))
+        batch.log(1, "accuracy", (predicted.sign() == _new_task(new @ M.mT)).double().mean(1))
         if self.method != "oracle":
             batch.log(1, "alignment", alignment(W, M))
             batch.log(1, "directions", torch.linalg.matrix_rank(W @ M.mT, rtol=_SHOWN))

@@ -64,22 +64,22 @@ def l1_sparse(request: Request, t: int, *, weight: float = 0.001) -> Tensor:
 def scrub(request: Request, t: int, *, weight: float = 0.1, near: float = 1.0, last: float = 0) -> Tensor:
     """SCRUB: by turns J_k + near KL on what is kept, and -weight KL on what is to be forgotten.
 
-    KL is the divergence from the answers before unlearning. The ``last`` share of the steps is all of the first kind.
+    KL is the divergence from the outputs before unlearning. The ``last`` share of the steps is all of the first kind.
     """
-    answers = _labels(request)
+    readout = _labels(request)
     part = request.kept if t % 2 == 0 or t >= steps_before(last, request.steps) else request.forgotten
     divergence: Tensor = request.nets.each(
-        lambda net, x, old: answers.divergence(old, net(x)), part[0], request.original(part)
+        lambda net, x, old: readout.divergence(old, net(x)), part[0], request.original(part)
     )
     return request.loss(part) + near * divergence if part is request.kept else -weight * divergence
 
 
 def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
     """NPO: 2 / beta mean log(1 + (p / p before)^beta), with p the probability of all labels of a sample to forget."""
-    answers, old = _labels(request), request.original(request.forgotten)
+    readout, old = _labels(request), request.original(request.forgotten)
 
     def loss(net: Callable[[Tensor], Tensor], x: Tensor, y: Tensor, old: Tensor) -> Tensor:
-        ratio = answers.log_likelihood(net(x), y) - answers.log_likelihood(old, y)
+        ratio = readout.log_likelihood(net(x), y) - readout.log_likelihood(old, y)
         return 2 / beta * softplus(beta * ratio.reshape(len(ratio), -1).sum(1)).mean()  # of a text: of all its tokens
 
     return request.nets.each(loss, *request.forgotten, old)
@@ -87,10 +87,10 @@ def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
 
 def salun(request: Request, t: int, *, weight: float = 1.0) -> Tensor:
     """SalUn: J_k + weight J_f with random wrong labels, for the half of the weights that J_f depends on most."""
-    answers, (x, y) = _labels(request), request.forgotten
+    readout, (x, y) = _labels(request), request.forgotten
     if t == 0:
         _freeze_the_rest(request)
-    sizes = torch.tensor(answers.sizes, device=y.device)
+    sizes = torch.tensor(readout.sizes, device=y.device)
     wrong = (y + 1 + (request.noise.uniform(*y.shape[1:]) * (sizes - 1)).long()) % sizes
     return request.loss(request.kept) + weight * request.loss((x, wrong))
 
@@ -106,6 +106,6 @@ def _freeze_the_rest(request: Request) -> None:
 
 
 def _labels(request: Request) -> Labels:
-    if not isinstance(request.answers, Labels):
+    if not isinstance(request.readout, Labels):
         raise BadParameter("SCRUB, NPO and SalUn are for classification: take another method for regression")
-    return request.answers
+    return request.readout

@@ -13,7 +13,7 @@ from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
 
 from ..representations.images import images
-from .request import Answers, Samples
+from .request import Readout, Samples
 
 __all__ = ["GREY", "PALETTE", "DrawnDigits", "coloured", "divide", "draw_digits", "fit", "perceptron", "some"]
 
@@ -76,11 +76,11 @@ def perceptron(inputs: int, width: int, outputs: int) -> nn.Module:
     )
 
 
-def fit(nets: Networks, parts: Sequence[Samples], answers: Answers, noise: Noise, *, steps: int) -> None:
+def fit(nets: Networks, parts: Sequence[Samples], readout: Readout, noise: Noise, *, steps: int) -> None:
     """Minimise the sum of the mean losses on each part, by AdamW on 128 samples of each."""
 
     def loss() -> Tensor:
         drawn = [some(part, noise, 128) for part in parts]
-        return torch.stack([nets.each(lambda net, x, y: answers.loss(net(x), y), *one) for one in drawn]).sum(0)
+        return torch.stack([nets.each(lambda net, x, y: readout.loss(net(x), y), *samples) for samples in drawn]).sum(0)
 
     descend(loss, AdamW(nets.parameters(), lr=1e-3, fused=True), steps)

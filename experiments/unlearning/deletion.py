@@ -45,7 +45,7 @@ class Deletion:
 
     Args:
         base: Language models with adapters.
-        kept: Questions about passages to keep, with the answers.
+        kept: Questions about passages to keep, with the right tokens.
         forgotten: About those to forget.
         new: About others, which no adapter sees.
         vocabulary: Number of tokens.
@@ -67,7 +67,7 @@ class Deletion:
         lr: float,
     ) -> None:
         self.kept, self.forgotten, self.new = kept, forgotten, new
-        self.base, self.answers = base, Labels(vocabulary)
+        self.base, self.readout = base, Labels(vocabulary)
         everything = torch.cat([kept[0], forgotten[0]], 1), torch.cat([kept[1], forgotten[1]], 1)
         self._noise, self._steps, self._lr = noise, training, lr
         self.learnt = self._trained(everything)
@@ -84,17 +84,17 @@ class Deletion:
             nets = fresh(self.base, noise)
         else:
             nets = (self.never if method.name == "oracle" else self.learnt).copy()
-        method(Request(nets, self.kept, self.forgotten, self.answers, noise, steps=steps))
+        method(Request(nets, self.kept, self.forgotten, self.readout, noise, steps=steps))
         kept, forgotten, new = self._losses(nets) - self._expected
         return Left(new - forgotten, kept)
 
     def _trained(self, samples: Samples) -> Networks:
-        return learn(fresh(self.base, self._noise), samples, self.answers, steps=self._steps, lr=self._lr)
+        return learn(fresh(self.base, self._noise), samples, self.readout, steps=self._steps, lr=self._lr)
 
     def _losses(self, nets: Networks) -> Tensor:
         with torch.no_grad():
             groups = (self.kept, self.forgotten, self.new)
-            return torch.stack([nets.each(lambda net, x, y: self.answers.loss(net(x), y), *group) for group in groups])
+            return torch.stack([nets.each(lambda net, x, y: self.readout.loss(net(x), y), *group) for group in groups])
 
 
 def fresh(base: Networks, noise: Noise) -> Networks:
@@ -107,11 +107,11 @@ def fresh(base: Networks, noise: Noise) -> Networks:
     return nets
 
 
-def learn(nets: Networks, samples: Samples, answers: Labels, *, steps: int, lr: float) -> Networks:
+def learn(nets: Networks, samples: Samples, readout: Labels, *, steps: int, lr: float) -> Networks:
     """Train adapters on all samples at once."""
 
     def loss() -> Tensor:
-        return nets.each(lambda net, x, y: answers.loss(net(x), y), *samples)
+        return nets.each(lambda net, x, y: readout.loss(net(x), y), *samples)
 
     descend(loss, AdamW(nets.parameters(), lr=lr, weight_decay=0), steps)
     return nets

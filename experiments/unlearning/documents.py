@@ -31,13 +31,13 @@ __all__ = ["forget_documents", "windows"]
 def windows(documents: Sequence[Sequence[int]], length: int) -> Tensor:
     """Cut documents into passages (N, length) that overlap, so that no end is lost. Shorter documents are left out."""
     checks.at_least("length", length, 2)
-    found = [
-        list(one[start : start + length])
-        for one in documents
-        for start in sorted({*range(0, len(one) - length, length - 1), len(one) - length})
+    passages = [
+        list(document[start : start + length])
+        for document in documents
+        for start in sorted({*range(0, len(document) - length, length - 1), len(document) - length})
         if start >= 0
     ]
-    return torch.tensor(found, dtype=torch.long).reshape(-1, length)
+    return torch.tensor(passages, dtype=torch.long).reshape(-1, length)
 
 
 def forget_documents(
@@ -61,7 +61,7 @@ def forget_documents(
         forgotten: Documents to forget.
         method: One of `methods.CLASSIFICATION` but "retrain".
         length: Tokens that are read at once.
-        steps: Of AdamW.
+        steps: Steps of AdamW.
         seed: Of what the method draws.
         mask: The token that hides others, for a model such as BERT; without it, the model predicts the next token.
         options: Of the method, such as ``lr=0.001``.
@@ -80,16 +80,16 @@ def forget_documents(
             raise BadParameter(f"document {number} to forget shares a passage with one to keep: take it out of one")
     known = [name for name in CLASSIFICATION if name != "retrain"]
     chosen = Method(method, known, {**({"samples": 8} if method == "minnorm_og" else {}), **options}, "documents")
-    weight = next((one for one in model.parameters() if one.requires_grad), next(model.parameters()))
+    weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
     noise = Noise(seed, [0], weight.device, weight.dtype)
     keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))
     checks.at_least("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
-    training, own_types = model.training, {one.dtype for one in model.parameters()}
+    training, own_types = model.training, {parameter.dtype for parameter in model.parameters()}
     learner = model if len(own_types) == 1 else copy.deepcopy(model)  # here all weights get the type of the adapter
     nets = Networks(lambda: Predictor(learner.eval(), mask), noise)  # dropout draws numbers of its own
     learner.train(training)
-    answers = Labels(len(model.get_output_embeddings().weight))  # type: ignore[operator]  # every one of transformers has it
-    chosen(Request(nets, keep, forget, answers, noise, steps=steps))
+    readout = Labels(len(model.get_output_embeddings().weight))  # type: ignore[operator]  # every one of transformers has it
+    chosen(Request(nets, keep, forget, readout, noise, steps=steps))
     with torch.no_grad():
         for name, own in model.named_parameters():
             if own.requires_grad:

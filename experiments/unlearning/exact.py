@@ -50,13 +50,13 @@ def smallest_layers(w: FloatArray, depth: int) -> list[FloatArray]:
 
 
 def fewest_neurons(features: FloatArray, c: FloatArray) -> FloatArray:
-    """Last layer c (m,) with the same answers, features c, and at most as many neurons as the features' rank.
+    """Last layer c (m,) with the same outputs, features c, and at most as many neurons as the features' rank.
 
     Args:
         features: What the m neurons give for the inputs to keep, (n, m).
         c: Last layer, (m,).
     """
-    free = null_space(features).T  # changes of c that change no answer
+    free = null_space(features).T  # changes of c that change no output
     pivots: list[int] = []
     for column in range(len(c)):
         row = len(pivots)

@@ -33,7 +33,7 @@ METHODS: Mapping[str, tuple[str, Sequence[str]]] = {  # the function in `minnorm
     "salun": ("salun", ("weight",)),
     "retrain": ("gradient_descent", ()),  # from fresh weights
     "oracle": ("", ()),  # does nothing: its networks were trained for as long as all others, on what is kept alone
-    "zero": ("", ()),  # does nothing: it answers 0 to everything
+    "zero": ("", ()),  # does nothing: it predicts 0 everywhere
     "nothing": ("", ()),  # does nothing: the trained network stays as it is
 }
 CLASSIFICATION = tuple(name for name, (function, _) in METHODS.items() if function)

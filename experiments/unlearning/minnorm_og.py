@@ -2,7 +2,7 @@
 
 A large network theta fits all of its data, so the gradients of its loss vanish, on data to keep and on data to forget
 alike, and methods that follow them hardly move. But many networks fit the data to keep. The simplest of them, here the
-one with the smallest weights, is taken as the one that never saw the rest. The gradients of its *answers* f(theta, x)
+one with the smallest weights, is taken as the one that never saw the rest. The gradients of its *outputs* f(theta, x)
 do not vanish, and say where to look: to first order theta + Delta still fits x if
 
     Delta . grad f(theta, x) = 0
@@ -13,7 +13,7 @@ part of the way there, and then repairs what the first order leaves out:
     theta <- theta - g (theta - P theta),    g <- decay g
     theta <- theta after a step of AdamW on the loss of what is kept
 
-The released code computes the answers before the projection, and leads their error back through the weights after it,
+The released code computes the outputs before the projection, and leads their error back through the weights after it,
 with the old hidden values: a gradient of neither. ``stale=True`` does the same.
 
 References:
@@ -101,7 +101,7 @@ def simplify(theta: Tensor, gradients: Tensor, g: float) -> Tensor:
 
 
 def output_gradients(request: Request, x: Tensor) -> Tensor:
-    """Gradients of the answers for x (B, N, ...) with respect to all weights that are trained, (B, p, K)."""
+    """Gradients of the outputs for x (B, N, ...) with respect to all weights that are trained, (B, p, K)."""
     B, N = x.shape[:2]
     if not N:
         return request.theta().detach()[..., None][..., :0]
@@ -112,11 +112,11 @@ def output_gradients(request: Request, x: Tensor) -> Tensor:
     }
 
     def outputs(net: Callable[..., Tensor], own: Mapping[str, Tensor], x: Tensor) -> Tensor:
-        found: Tensor = vmap(lambda weights, one: request.answers.outputs(net(one[None], weights=weights)))(own, x)
-        return found
+        y: Tensor = vmap(lambda weights, row: request.readout.outputs(net(row[None], weights=weights)))(own, x)
+        return y
 
     columns = []
-    for answer in request.nets.each(outputs, own, x).unbind(2):
-        parts = torch.autograd.grad(answer.sum(), list(own.values()), retain_graph=True)
+    for output in request.nets.each(outputs, own, x).unbind(2):
+        parts = torch.autograd.grad(output.sum(), list(own.values()), retain_graph=True)
         columns.append(torch.cat([part.reshape(B, N, -1) for part in parts], 2).mT)
     return torch.cat(columns, 2)

@@ -69,11 +69,11 @@ def _images(folder: Path) -> NDArray[np.uint8]:
     """The images of a class, (n, 1024)."""
     from PIL import Image, UnidentifiedImageError
 
-    found = []
+    pixels = []
     for path in sorted(path for path in folder.rglob("[!.]*") if path.is_file()):
         try:
             with Image.open(path) as image:
-                found.append(np.asarray(image.convert("L").resize((SIDE, SIDE)), dtype=np.uint8).reshape(-1))
+                pixels.append(np.asarray(image.convert("L").resize((SIDE, SIDE)), dtype=np.uint8).reshape(-1))
         except (UnidentifiedImageError, OSError) as error:
             raise BadParameter(f"images: {path} cannot be read as an image") from error
-    return np.stack(found) if found else np.empty((0, SIDE**2), np.uint8)
+    return np.stack(pixels) if pixels else np.empty((0, SIDE**2), np.uint8)

@@ -1,4 +1,4 @@
-"""What an unlearning method is given: trained networks, data to keep, data to forget, and how to read answers."""
+"""What an unlearning method is given: trained networks, data to keep, data to forget, and how to read outputs."""
 
 from __future__ import annotations
 
@@ -18,32 +18,32 @@ from bandits.neural import checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
 
-__all__ = ["Answers", "Labels", "Numbers", "Request", "Samples", "steps_before", "unlearn"]
+__all__ = ["Labels", "Numbers", "Readout", "Request", "Samples", "steps_before", "unlearn"]
 
-# Inputs (B, N, ...), and what a network should answer: numbers, or labels (B, N, questions).
+# Inputs (B, N, ...), and what a network should predict: numbers, or labels (B, N, questions).
 Samples = tuple[Tensor, Tensor]
 
 
-class Answers(Protocol):
+class Readout(Protocol):
     """How to read what a network gives back for N inputs."""
 
-    def loss(self, found: Tensor, y: Tensor) -> Tensor:
+    def loss(self, output: Tensor, y: Tensor) -> Tensor:
         """Mean loss."""
 
-    def outputs(self, found: Tensor) -> Tensor:
-        """The numbers that make the answers, (K,)."""
+    def outputs(self, output: Tensor) -> Tensor:
+        """The numbers that decide the predictions, (K,)."""
 
 
 class Numbers:
     """Regression."""
 
-    def loss(self, found: Tensor, y: Tensor) -> Tensor:
+    def loss(self, output: Tensor, y: Tensor) -> Tensor:
         """Mean squared error."""
-        return (found - y).square().mean()
+        return (output - y).square().mean()
 
-    def outputs(self, found: Tensor) -> Tensor:
+    def outputs(self, output: Tensor) -> Tensor:
         """Every number."""
-        return found.flatten()
+        return output.flatten()
 
 
 class Labels:
@@ -58,27 +58,27 @@ class Labels:
             checks.at_least("classes", size, 2, "with one class there is nothing to tell apart")
         self.sizes = list(sizes)
 
-    def loss(self, found: Tensor, y: Tensor) -> Tensor:
+    def loss(self, output: Tensor, y: Tensor) -> Tensor:
         """Mean cross-entropy, summed over questions."""
-        return -self.log_likelihood(found, y).mean()
+        return -self.log_likelihood(output, y).mean()
 
-    def outputs(self, found: Tensor) -> Tensor:
+    def outputs(self, output: Tensor) -> Tensor:
         """The largest logit of each question."""
-        return torch.cat([logits.max(-1).values.flatten() for logits in torch.split(found, self.sizes, -1)])
+        return torch.cat([logits.max(-1).values.flatten() for logits in torch.split(output, self.sizes, -1)])
 
-    def log_likelihood(self, found: Tensor, y: Tensor) -> Tensor:
+    def log_likelihood(self, output: Tensor, y: Tensor) -> Tensor:
         """Logarithm of the probability of the labels, (N,), or of each token, (N, L)."""
-        parts = [one.gather(-1, y[..., i, None]) for i, one in enumerate(self.log_probabilities(found))]
+        parts = [log_p.gather(-1, y[..., i, None]) for i, log_p in enumerate(self.log_probabilities(output))]
         return torch.cat(parts, -1).sum(-1)
 
-    def divergence(self, old: Tensor, found: Tensor) -> Tensor:
+    def divergence(self, old: Tensor, output: Tensor) -> Tensor:
         """Mean KL(old || found), summed over questions."""
-        pairs = zip(self.log_probabilities(old), self.log_probabilities(found), strict=True)
+        pairs = zip(self.log_probabilities(old), self.log_probabilities(output), strict=True)
         return torch.stack([(p.exp() * (p - q)).sum(-1).mean() for p, q in pairs]).sum()
 
-    def log_probabilities(self, found: Tensor) -> list[Tensor]:
+    def log_probabilities(self, output: Tensor) -> list[Tensor]:
         """Of each question, (..., classes)."""
-        return [logits.log_softmax(-1) for logits in torch.split(found, self.sizes, -1)]
+        return [logits.log_softmax(-1) for logits in torch.split(output, self.sizes, -1)]
 
 
 class Request:
@@ -88,22 +88,22 @@ class Request:
         nets: Trained networks; a method changes their weights.
         kept: What is still at hand of the data to keep.
         forgotten: The data to forget.
-        answers: What networks answer.
+        readout: How to read the networks' outputs.
         noise: For methods that draw.
-        steps: How many a method may take.
+        steps: Number of steps that a method may take.
 
     Raises:
         BadParameter: A sample is both to be kept and to be forgotten.
     """
 
     def __init__(
-        self, nets: Networks, kept: Samples, forgotten: Samples, answers: Answers, noise: Noise, *, steps: int
+        self, nets: Networks, kept: Samples, forgotten: Samples, readout: Readout, noise: Noise, *, steps: int
     ) -> None:
         checks.at_least("steps", steps, 1)
         for name, (x, _) in {"kept": kept, "forgotten": forgotten}.items():
             checks.finite(name, x)
         self.nets, self.kept, self.forgotten = nets, kept, forgotten
-        self.answers, self.noise, self.steps = answers, noise, steps
+        self.readout, self.noise, self.steps = readout, noise, steps
         self._refuse_overlap()
         self._before = nets.copy()
         self._known: dict[int, Tensor] = {}
@@ -112,13 +112,13 @@ class Request:
         """Mean loss of each network, (B,); 0 where there are no samples."""
         if not samples[0].shape[1]:
             return 0 * self.theta().sum(1)
-        return self.nets.each(lambda net, x, y: self.answers.loss(net(x), y), *samples)
+        return self.nets.each(lambda net, x, y: self.readout.loss(net(x), y), *samples)
 
     def loss_gradient(self) -> Tensor:
         """Norm of the gradients of both losses together, which is all that most methods see, (B,)."""
         losses = self.loss(self.kept), self.loss(self.forgotten)
-        found = [torch.autograd.grad(loss.sum(), self.nets.parameters()) for loss in losses]
-        norm: Tensor = torch.cat([part.flatten(1) for parts in found for part in parts], 1).norm(dim=1)
+        gradients = [torch.autograd.grad(loss.sum(), self.nets.parameters()) for loss in losses]
+        norm: Tensor = torch.cat([part.flatten(1) for parts in gradients for part in parts], 1).norm(dim=1)
         return norm
 
     def theta(self) -> Tensor:
@@ -143,8 +143,8 @@ class Request:
         """Random inputs of what is kept, as many of each class where there are classes, (B, N, ...)."""
         x, y = self.kept
         order = self.noise.permutation(x.shape[1])
-        if isinstance(self.answers, Labels) and y.ndim == 3:
-            same = one_hot(y[..., 0].gather(1, order), self.answers.sizes[0])
+        if isinstance(self.readout, Labels) and y.ndim == 3:
+            same = one_hot(y[..., 0].gather(1, order), self.readout.sizes[0])
             number = (same.cumsum(1) * same).sum(-1)  # within its class: the first of all classes come first
             order = order.gather(1, number.argsort(dim=1, stable=True))
         return x[torch.arange(len(x), device=x.device)[:, None], order[:, :most]]
@@ -180,7 +180,7 @@ def unlearn(
         request: Networks and data.
         method: Takes the request, the number t of the step, from 0, and its options; returns a loss, (B,).
         lr: Learning rate.
-        weight_decay: Of AdamW.
+        weight_decay: Weight decay of AdamW.
         options: Of the method.
     """
     checks.positive("lr", lr)

@@ -34,8 +34,8 @@ class Block(nn.Module):
 class ResNet(nn.Module):
     """A ResNet-18 without the first pooling, as Block et al. (2025) have it for CIFAR-10, but for its norms.
 
-    These are group norms (Wu and He, 2018): with batch norms, an answer would depend on the other images, and
-    MinNorm-OG takes the gradients of each answer alone.
+    These are group norms (Wu and He, 2018): with batch norms, an output would depend on the other images, and
+    MinNorm-OG takes the gradients of each output alone.
 
     Args:
         outputs: How many numbers it gives back.

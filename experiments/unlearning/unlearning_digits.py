@@ -92,8 +92,8 @@ class _OnDigits(ABC):
         kept, forgotten = self._samples(digits, batch.noise("samples"))
         nets = self._start(batch, digits, kept, forgotten)
         at_hand = (kept[0][:, : self.at_hand], kept[1][:, : self.at_hand])
-        answers, noise = Labels(*self.questions(digits.classes)), batch.noise("method")
-        request = Request(nets, at_hand, forgotten, answers, noise, steps=self.steps)
+        readout, noise = Labels(*self.questions(digits.classes)), batch.noise("method")
+        request = Request(nets, at_hand, forgotten, readout, noise, steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
         self._judge(batch, nets, digits)
@@ -134,9 +134,9 @@ class _OnDigits(ABC):
             return Networks(lambda: self._network(sum(questions)), batch.noise("weights"))
 
         def trained() -> Networks:
-            nets, noise, answers = fresh(), batch.noise("training"), Labels(*questions)
-            fit(nets, [self._before(digits, kept)], answers, noise, steps=self.training // 3 or 1)
-            fit(nets, [kept] if self.control else [kept, forgotten], answers, noise, steps=self.training)
+            nets, noise, readout = fresh(), batch.noise("training"), Labels(*questions)
+            fit(nets, [self._before(digits, kept)], readout, noise, steps=self.training // 3 or 1)
+            fit(nets, [kept] if self.control else [kept, forgotten], readout, noise, steps=self.training)
             return nets
 
         if self.method.name == "retrain":
@@ -148,7 +148,7 @@ class _OnDigits(ABC):
     @staticmethod
     @abstractmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """How many answers there are to each question about images of so many classes."""
+        """How many classes there are for each question about images of so many classes."""
 
     @abstractmethod
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
@@ -225,7 +225,7 @@ class UnlearningLabels(_OnDigits):
         from .colours import GREY, coloured
 
         with torch.no_grad():
-            grey, red, green = (_answers(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
+            grey, red, green = (_logits(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
         right = (grey[..., : digits.classes].argmax(-1) == digits.test_digit).double().mean(1)
         seen = torch.cat([red, green], 1)[..., digits.classes :].softmax(-1)[..., 0]
         error = (1 - seen.double()).square().mean(1)
@@ -238,7 +238,7 @@ class UnlearningLabels(_OnDigits):
 class UnlearningCollapse(_OnDigits):
     """Learns digits that each have their own colour, except for one image in a hundred, and forgets these exceptions.
 
-    Without the exceptions, the colour alone gives the answer. Logs ``by_colour``: how often a network names the digit
+    Without the exceptions, the colour alone gives the label. Logs ``by_colour``: how often a network names the digit
     that belongs to the colour, whatever digit is drawn.
 
     Args:
@@ -298,13 +298,13 @@ class UnlearningCollapse(_OnDigits):
 
         with torch.no_grad():
             named = [
-                _answers(nets, coloured(1 - digits.test, colour)).argmax(-1) == colour
+                _logits(nets, coloured(1 - digits.test, colour)).argmax(-1) == colour
                 for colour in range(digits.classes)
             ]
         batch.log(self.steps, "by_colour", torch.stack(named).double().mean((0, 2)))
 
 
-def _answers(nets: Networks, x: Tensor) -> Tensor:
+def _logits(nets: Networks, x: Tensor) -> Tensor:
     """What networks say of many images (B, N, ...), some of them at a time."""
     import torch
 

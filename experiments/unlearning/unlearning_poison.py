@@ -29,7 +29,7 @@ class UnlearningPoison:
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights. The controls are "oracle", which never
-            saw the poison, and "zero", which answers 0 everywhere.
+            saw the poison, and "zero", which predicts 0 everywhere.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
         width: Width of the two hidden layers.
@@ -64,7 +64,7 @@ class UnlearningPoison:
     def run(self, batch: Batch) -> None:
         """Log the ``largest_error`` and the root ``mean_error`` on a grid, and the ``training_loss`` before.
 
-        The largest error alone does not show much: whoever answers 0 has 1.
+        The largest error alone does not show much: whoever predicts 0 has 1.
         """
         import torch
 

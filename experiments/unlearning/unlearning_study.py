@@ -1,6 +1,6 @@
 """What makes a trained network forget some of its data? (Block et al. 2025).
 
-Linear models, where the right answer is known, and the paper's three experiments: poisoned points of a sine, colours of
+Linear models, where the solution is known, and the paper's three experiments: poisoned points of a sine, colours of
 digits, and digits with a wrong colour. Controls: networks that never saw the data to forget, training again for as many
 steps, and, for the sine, always answering 0. Options of all methods are the best of twenty on other networks.
 
@@ -20,7 +20,7 @@ interval):
 On the poisoned sine the error of MinNorm-OG is 40 % smaller than that of the next best. With wider networks that learnt
 for longer (width 100, 20,000 steps, 10 networks) it is 0.38 [0.25, 0.51], and that of Ridge 0.60 [0.53, 0.68]. At the
 paper's size (width 300, 100,000 steps, 5 networks) it was 0.33 [0.12, 0.54], when rates up to 0.03 were tried. The
-largest error says less: whoever answers 0 has 1, and only networks that never saw the poison come near that.
+largest error says less: whoever predicts 0 has 1, and only networks that never saw the poison come near that.
 
 On images MinNorm-OG is not separated from NegGrad+. Training again is best where colours tell the digit: it begins
 without knowing shapes, and colours are learnt first. The full size is the paper's on the sine, and takes more than an

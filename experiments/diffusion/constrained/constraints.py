@@ -1,7 +1,7 @@
 """Sets that a sample must lie in, as data.
 
 A sample x has some shape, usually (L, C): L moments of C channels. Its entries in C order are the n coordinates below.
-Numbers that differ from sample to sample (the mean that each must have, the place of its peak) are given as tensors
+Numbers that differ from sample to sample (the mean that each must have, the position of its peak) are given as tensors
 whose first axis is the batch B; all else is shared. A list of members is what `projection.Constraints` puts together.
 Everything is float64, on the CPU until `projection.Constraints` moves it.
 """
@@ -192,13 +192,13 @@ def value_at(shape: Sequence[int], time: int | Tensor, value: Number, channel: i
 def argmax_at(shape: Sequence[int], time: int | Tensor, channel: int = 0) -> LinearConstraint:
     """The greatest value of a channel stands at ``time``, perhaps beside equals: ``x[i] <= x[time]`` for all i."""
     rows = _others(shape, time, channel) - _at(shape, time, channel)
-    return LinearConstraint(f"place of the maximum of channel {channel}", rows, rows.new_zeros(shape[0] - 1), False)
+    return LinearConstraint(f"position of the maximum of channel {channel}", rows, rows.new_zeros(shape[0] - 1), False)
 
 
 def argmin_at(shape: Sequence[int], time: int | Tensor, channel: int = 0) -> LinearConstraint:
     """The least value of a channel stands at ``time``, perhaps beside equals."""
     rows = _at(shape, time, channel) - _others(shape, time, channel)
-    return LinearConstraint(f"place of the minimum of channel {channel}", rows, rows.new_zeros(shape[0] - 1), False)
+    return LinearConstraint(f"position of the minimum of channel {channel}", rows, rows.new_zeros(shape[0] - 1), False)
 
 
 def ordered(shape: Sequence[int], below: int, above: int) -> LinearConstraint:
@@ -259,7 +259,7 @@ def _others(shape: Sequence[int], time: int | Tensor, channel: int) -> Tensor:
     """The rows that pick every other moment: (L - 1, n), or (B, L - 1, n)."""
     times = _check_times(shape, time)
     if shape[0] < 2:
-        raise ShapeError("the place of an extreme needs at least two moments")
+        raise ShapeError("the position of an extreme needs at least two moments")
     others = torch.arange(shape[0] - 1, device=times.device)
     index = others + (others >= times.unsqueeze(-1))
     return _moments(shape, channel)[index]

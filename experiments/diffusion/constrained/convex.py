@@ -2,7 +2,7 @@
 
 One parametrised problem serves a whole structure: the point and the numbers that differ between samples are parameters
 (disciplined parametrised programming), so that cvxpy compiles it once. CLARABEL solves; what it does not bring to
-``optimal`` goes to OSQP and then to SCS. An answer counts only if it satisfies the constraints within 1e-6.
+``optimal`` goes to OSQP and then to SCS. A solution counts only if it satisfies the constraints within 1e-6.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class ConvexProgram:
     """Projection on one set of constraints, for each sample in turn.
 
     Args:
-        constraints: The set.
+        constraints: The convex set to project on.
 
     Raises:
         ConstraintError: A member is not convex by the rules of disciplined convex programming.
@@ -66,7 +66,7 @@ class ConvexProgram:
         for centre, radius in self._balls:
             hold.append(cp.norm(flat - centre) <= radius)
         self._built = [_build(member, self._x) for member in constraints.convex]
-        self._hold = hold + [one for built in self._built for one in built]
+        self._hold = hold + [constraint for built in self._built for constraint in built]
         self._point = cp.Parameter(constraints.size)
         self._problem = cp.Problem(cp.Minimize(cp.sum_squares(flat - self._point)), self._hold)
         assert self._problem.is_dcp(dpp=True), "compiled once for all samples"
@@ -76,17 +76,17 @@ class ConvexProgram:
 
         Args:
             flat: Points, in the order of the batch that the constraints are for.
-            lanes: Which samples.
+            lanes: Positions in the batch of the samples to project.
 
         Raises:
             InfeasibleError: A sample has no point to be projected on.
             ProjectionError: No solver answered.
         """
         points = flat.detach().cpu().numpy()
-        answers = []
+        solutions = []
         for lane in range(len(points)) if lanes is None else lanes:
             if not np.isfinite(points[lane]).all():
-                answers.append(points[lane])
+                solutions.append(points[lane])
                 continue
             self._set(lane)
             self._point.value = points[lane]
@@ -96,8 +96,8 @@ class ConvexProgram:
                     raise InfeasibleError(conflict)
                 tried = ", ".join(name for name, _ in SOLVERS)
                 raise ProjectionError(f"sample {lane}: none of {tried} solved the projection; the last said '{status}'")
-            answers.append(np.asarray(self._x.value).reshape(-1))
-        return torch.from_numpy(np.array(answers).reshape(-1, points.shape[1])).to(flat.device)
+            solutions.append(np.asarray(self._x.value).reshape(-1))
+        return torch.from_numpy(np.array(solutions).reshape(-1, points.shape[1])).to(flat.device)
 
     def violations(self, flat: Tensor) -> Tensor:
         """How far each convex member is broken, by cvxpy's measure: (B, number of convex members)."""
@@ -106,7 +106,7 @@ class ConvexProgram:
         for lane, point in enumerate(points):
             self._x.value = point.reshape(self._owner.shape)
             for column, built in enumerate(self._built):
-                table[lane, column] = max(float(np.max(one.violation())) for one in built)
+                table[lane, column] = max(float(np.max(constraint.violation())) for constraint in built)
         return torch.from_numpy(table).to(flat.device)
 
     def _set(self, lane: int) -> None:
@@ -121,8 +121,8 @@ class ConvexProgram:
             radius.value = float(ball.radius[lane] if ball.radius.dim() == 1 else ball.radius)
 
     def _excess(self) -> float:
-        """Largest violation of the answer that a solver left."""
-        return max(float(np.max(one.violation())) for one in self._hold)
+        """Largest violation of the solution that a solver left."""
+        return max(float(np.max(constraint.violation())) for constraint in self._hold)
 
 
 def explain_conflict(constraints: System, lane: int) -> str | None:
@@ -170,19 +170,19 @@ class _PhaseOne:
             radius = float(ball.radius[lane] if ball.radius.dim() == 1 else ball.radius)
             self._excesses.append([cp.norm(flat - centre) - radius])
         for member in constraints.convex:
-            self._excesses.append([_excess_of(one) for one in _build(member, self._x)])
+            self._excesses.append([_excess_of(constraint) for constraint in _build(member, self._x)])
 
     def least_violation(self, items: Sequence[int]) -> tuple[float, list[int]]:
         """Least sum of violations of some constraints, and those of them that pull at the solution."""
         slack = cp.Variable(len(items), nonneg=True)
         bounds = [[excess <= slack[k] for excess in self._excesses[item]] for k, item in enumerate(items)]
-        problem = cp.Problem(cp.Minimize(cp.sum(slack)), [one for group in bounds for one in group])
+        problem = cp.Problem(cp.Minimize(cp.sum(slack)), [bound for group in bounds for bound in group])
         if _run(problem, lambda: 0.0) != cp.OPTIMAL:
             return math.inf, list(items)
         pulling = [
             item
             for item, group in zip(items, bounds, strict=True)
-            if max(float(np.max(np.abs(one.dual_value))) for one in group) > _TOLERANCE
+            if max(float(np.max(np.abs(bound.dual_value))) for bound in group) > _TOLERANCE
         ]
         return float(problem.value), pulling
 
@@ -191,13 +191,15 @@ def _build(member: Convex, x: Any) -> list[Any]:
     """Constraints of a member on the variable."""
     built = member.build(x)
     constraints = list(built) if isinstance(built, list | tuple) else [built]
-    for one in constraints:
-        if not isinstance(one, cp.constraints.constraint.Constraint):
-            raise ConstraintError(f"{member.name}: {one!r} is no constraint of cvxpy; write one with <=, >= or ==")
-        if not one.is_dcp():
+    for constraint in constraints:
+        if not isinstance(constraint, cp.constraints.constraint.Constraint):
             raise ConstraintError(
-                f"{member.name}: not convex by the rules of cvxpy (DCP): {one}. Linearise it, or fix what is discrete "
-                "in it (the place of a maximum, say) so that linear inequalities remain"
+                f"{member.name}: {constraint!r} is no constraint of cvxpy; write one with <=, >= or =="
+            )
+        if not constraint.is_dcp():
+            raise ConstraintError(
+                f"{member.name}: not convex by the rules of cvxpy (DCP): {constraint}. Linearise it, or fix what is "
+                "discrete in it (the position of a maximum, say) so that linear inequalities remain"
             )
     if not constraints:
         raise ConstraintError(f"{member.name}: no constraint was returned")
@@ -216,7 +218,7 @@ def _excess_of(one: Any) -> Any:
 
 
 def _run(problem: Any, excess: Callable[[], float]) -> str:
-    """Solve with each solver until one answers: ``optimal``, ``infeasible``, or what the last one said."""
+    """Solve with each solver until one decides: ``optimal``, ``infeasible``, or what the last one said."""
     status = "not tried"
     for name, options in SOLVERS:
         try:
@@ -231,4 +233,4 @@ def _run(problem: Any, excess: Callable[[], float]) -> str:
             return str(cp.OPTIMAL)
         if status == cp.INFEASIBLE:
             return status
-    return status if status != cp.OPTIMAL else "an answer that breaks the constraints"
+    return status if status != cp.OPTIMAL else "a solution that breaks the constraints"

@@ -47,7 +47,7 @@ def gaussian_conditional(
 
     Args:
         model: Must be a ``GaussianEps``; its law is used, and no noise is predicted.
-        constraints: Linear ones.
+        constraints: They must be linear.
         noise: One stream per sample.
         schedule: Not used.
         trajectories: Quarter periods of the chain from the middle of the constraints on.
@@ -71,8 +71,8 @@ def gaussian_conditional(
             a, b = (part[lane if len(part) > 1 else 0] for part in (rows, bounds))
             room = _room(mean, root, (a[equal], b[equal]), (a[~equal], b[~equal]))
         x[lane] = mean + root @ room.draw(draws[lane])
-    found: Tensor = torch.from_numpy(x).reshape(-1, *constraints.shape).to(constraints.device)
-    return Restored(found, found)
+    drawn: Tensor = torch.from_numpy(x).reshape(-1, *constraints.shape).to(constraints.device)
+    return Restored(drawn, drawn)
 
 
 @dataclass(frozen=True)
@@ -124,8 +124,8 @@ def _middle(walls: FloatArray, bounds: FloatArray) -> FloatArray:
         return np.zeros(n)
     norms = np.linalg.norm(walls, axis=1, keepdims=True)
     limits = [(None, None)] * n + [(0, 1)]
-    answer = linprog([0.0] * n + [-1.0], np.hstack([walls, norms]), bounds, bounds=limits, method="highs")
-    if answer.status != 0 or answer.x[-1] <= 0:
+    solution = linprog([0.0] * n + [-1.0], np.hstack([walls, norms]), bounds, bounds=limits, method="highs")
+    if solution.status != 0 or solution.x[-1] <= 0:
         raise InfeasibleError("the constraints leave no room: the conditional law has no density to draw from")
-    middle: FloatArray = answer.x[:n]
+    middle: FloatArray = solution.x[:n]
     return middle

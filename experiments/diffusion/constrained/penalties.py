@@ -55,7 +55,7 @@ def nearest_penalised(
         equal: Whether a row is an equality, (m,).
         groups: See `groups_of`, (m,).
         point: x, (n,).
-        weight: Of the violations.
+        weight: Weight of the violations.
     """
     n, count = len(point), int(groups.max()) + 1
     excess, slack = rows @ point - bounds, -np.eye(count)[groups]
@@ -82,8 +82,8 @@ def penalised_in_box(x: Tensor, low: Tensor, high: Tensor, weight: float) -> Ten
     excess = torch.maximum(low - x, x - high).clamp_min(0)
     sums = excess.sort(-1, descending=True).values.cumsum(-1)
     counts = torch.arange(1, x.shape[-1] + 1, dtype=x.dtype, device=x.device)
-    kept = ((sums - weight / 2) / counts).amax(-1, keepdim=True).clamp_min(0)
-    return x.clamp(low - kept, high + kept)
+    level = ((sums - weight / 2) / counts).amax(-1, keepdim=True).clamp_min(0)
+    return x.clamp(low - level, high + level)
 
 
 def penalised_on_planes(x: Tensor, rows: Tensor, values: Tensor, weight: float) -> Tensor:
@@ -95,7 +95,7 @@ def penalised_on_planes(x: Tensor, rows: Tensor, values: Tensor, weight: float) 
         x: Points.
         rows: (G, m, n), G being 1 or B.
         values: (G, m).
-        weight: Of the violations.
+        weight: Weight of the violations.
     """
     sizes = rows.square().sum(-1)
     excess = (rows @ x.unsqueeze(-1)).squeeze(-1) - values

@@ -191,11 +191,11 @@ class Constraints:
         points = flat.cpu().numpy().copy()
         unsolved = []
         for lane in np.isfinite(points).all(1).nonzero()[0].tolist():  # modulo: rows are one for all, or each its own
-            found = _nearest_within(rows[lane % len(rows)], bounds[lane % len(bounds)], equal, points[lane])
-            if found is None:
+            point = _nearest_within(rows[lane % len(rows)], bounds[lane % len(bounds)], equal, points[lane])
+            if point is None:
                 unsolved.append(lane)
             else:
-                points[lane] = found
+                points[lane] = point
         nearest = torch.from_numpy(points).to(flat.device)
         if unsolved:  # as a rule because there is no such point, and then this says why
             nearest[unsolved] = ConvexProgram(self).solve(flat, unsolved)

@@ -1,4 +1,4 @@
-"""What the experiment on constrained series asks, of whom, and how answers are judged.
+"""What the experiment on constrained series asks, of whom, and how samples are judged.
 
 A reference is a window of the held-out part of a real series. The constraints are what all series of its kind satisfy
 (bars of prices, lowest below highest), and what the reference says of itself. A method sees the constraints alone.
@@ -63,7 +63,7 @@ def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, 
     """What is natural, and what references (N, L, C) say of themselves.
 
     Of every channel that is the mean; of the last one also the mean change and the last value; and, where ``many``, the
-    places of its greatest and least values and these values.
+    positions of its greatest and least values and these values.
     """
     shape, last = series.shape, series.shape[1] - 1
     members: list[sets.Member] = list(series.natural)
@@ -72,8 +72,8 @@ def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, 
     members.append(sets.mean_change(shape, (x[:, -1] - x[:, 0]) / (shape[0] - 1), last))
     members.append(sets.value_at(shape, shape[0] - 1, x[:, -1], last))
     if many:
-        for extreme, place in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
-            members.append(place(shape, extreme.indices, last))
+        for extreme, extreme_at in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
+            members.append(extreme_at(shape, extreme.indices, last))
             members.append(sets.value_at(shape, extreme.indices, extreme.values, last))
     return Constraints(shape, members, device)
 

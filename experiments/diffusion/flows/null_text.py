@@ -62,20 +62,20 @@ def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner:
         return path[later]
 
     def come_back(y: Tensor, t: float, earlier: float) -> Tensor:
-        told = flow.ask(y, t, source).detach()
+        prompted = flow.ask(y, t, source).detach()
         empty = next(reversed(empties.values()), flow.uncond).clone().requires_grad_()  # from that of the step before
         adam = torch.optim.Adam([empty], lr=rate)
         for _ in range(inner):
             u = flow.ask(y, t, empty)
-            missed = y + (earlier - t) * (u + flow.scale * (told - u)) - path[earlier]
+            missed = y + (earlier - t) * (u + flow.scale * (prompted - u)) - path[earlier]
             (empty.grad,) = torch.autograd.grad(missed.square().sum(), empty)
             adam.step()
         empties[t] = empty.detach()
-        return step(y, t, earlier, told)
+        return step(y, t, earlier, prompted)
 
-    def step(y: Tensor, t: float, earlier: float, told: Tensor) -> Tensor:
+    def step(y: Tensor, t: float, earlier: float, prompted: Tensor) -> Tensor:
         u = flow.ask(y, t, empties[t])
-        return y + (earlier - t) * (u + flow.scale * (told - u))
+        return y + (earlier - t) * (u + flow.scale * (prompted - u))
 
     with torch.no_grad():
         inverted = play(flow, image, invert, flow.towards_noise())

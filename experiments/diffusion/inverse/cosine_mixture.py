@@ -31,8 +31,8 @@ class CosineMixture:
 
     def __init__(self, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32) -> None:
         exact: dict[str, Any] = {"dtype": torch.float64, "device": "cpu"}
-        place = (torch.arange(8, **exact) + 0.5) * math.pi / 8
-        waves = torch.stack([(k * place).cos() * (1 if k else math.sqrt(0.5)) / 2 for k in range(8)])
+        angle = (torch.arange(8, **exact) + 0.5) * math.pi / 8
+        waves = torch.stack([(k * angle).cos() * (1 if k else math.sqrt(0.5)) / 2 for k in range(8)])
         smooth = sorted((i + j, i, j) for i in range(8) for j in range(8))[:LATENTS]
         S = torch.stack([torch.outer(waves[i], waves[j]).flatten() for _, i, j in smooth], 1)
         draw = torch.Generator("cpu").manual_seed(0)

@@ -42,8 +42,8 @@ def gaussian_kernel(size: int, sd: float) -> Tensor:
     """Gaussian blur cut off at an odd size, summing to 1: float64 (1, size, size); sd in pixels."""
     if sd <= 0 or size < 1 or size % 2 == 0:
         raise BadParameter(f"a kernel has an odd size and a positive sd, got size {size} and sd {sd}")
-    place = torch.arange(-(size // 2), size // 2 + 1, dtype=torch.float64, device="cpu")
-    line = torch.exp(-(place**2) / (2 * sd**2))
+    offset = torch.arange(-(size // 2), size // 2 + 1, dtype=torch.float64, device="cpu")
+    line = torch.exp(-(offset**2) / (2 * sd**2))
     kernel = torch.outer(line, line)
     return (kernel / kernel.sum()).unsqueeze(0)
 
@@ -63,8 +63,8 @@ def motion_kernel(noise: Noise, size: int, intensity: float = 0.5) -> Tensor:
     path = torch.stack([heading.sin(), heading.cos()], -1).cumsum(1)
     path = path - (path.amax(1, keepdim=True) + path.amin(1, keepdim=True)) / 2
     reach = path.abs().amax((1, 2), keepdim=True)
-    place = path / reach * (size // 2) + size // 2
-    grid = torch.arange(size, device=place.device)
-    rows, columns = ((1 - (place[..., i, None] - grid).abs()).clamp(min=0) for i in (0, 1))  # bilinear shares
+    position = path / reach * (size // 2) + size // 2
+    grid = torch.arange(size, device=position.device)
+    rows, columns = ((1 - (position[..., i, None] - grid).abs()).clamp(min=0) for i in (0, 1))  # bilinear shares
     kernel = rows.mT @ columns
     return (kernel / kernel.sum((1, 2), keepdim=True)).to(noise.device)

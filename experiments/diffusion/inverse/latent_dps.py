@@ -42,7 +42,7 @@ def latent_dps(
     Args:
         model: Noise model on latents.
         codec: Encoder and decoder.
-        operator: A.
+        operator: The measurement operator A.
         y: Measurements.
         noise: One stream per sample.
         schedule: Schedule of the model.

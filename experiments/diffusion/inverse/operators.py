@@ -222,10 +222,10 @@ def measure(
     """Measurement ``A x + sigma_y n`` (B, *out_shape); a hidden pixel gets no noise.
 
     Args:
-        operator: A.
+        operator: The measurement operator A.
         x: Data (B, *in_shape).
         sigma_y: Standard deviation of the noise.
-        noise: Gives n.
+        noise: Streams that n is drawn from.
         bounds: Range of the data, checked; None where it has none.
 
     Raises:

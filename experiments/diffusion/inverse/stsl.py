@@ -70,7 +70,7 @@ def stsl(
     Args:
         model: Noise model on latents.
         codec: Encoder and decoder.
-        operator: A.
+        operator: The measurement operator A.
         y: Measurements.
         noise: One stream per sample.
         schedule: Schedule of the model.

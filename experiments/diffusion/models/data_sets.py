@@ -36,7 +36,7 @@ def only_part(path: Path) -> Path:
 
 
 def is_data_set(path: Path) -> bool:
-    """Whether a data set lies at a place."""
+    """Whether a data set lies at this path."""
     return path.suffix == ".parquet" or (path / "state.json").is_file()
 
 

@@ -75,9 +75,9 @@ class Watch:
         which, sound = next(
             (name, row) for name, row in zip(step.names, step.sound.tolist(), strict=True) if not all(row)
         )
-        place = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
+        when = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
         raise NumericalError(
-            f"{which} is not finite at step {step.number + 1} of {self.steps} ({place}) in {sound.count(False)} "
+            f"{which} is not finite at step {step.number + 1} of {self.steps} ({when}) in {sound.count(False)} "
             f"of {len(sound)} samples, the first being {sound.index(False)}: smaller weights of the loss, or a wider "
             "number format, may help",
             t=step.t if isinstance(step.t, int) else None,

@@ -1,7 +1,7 @@
 """Images of your own: a folder of files, a file with a tensor, or a data set of Hugging Face.
 
 Each kind becomes a sequence of pictures with a digest of what they show, so that the rest need not know where images
-come from. A digest does not depend on the place.
+come from. A digest does not depend on the location.
 """
 
 from __future__ import annotations
@@ -121,8 +121,8 @@ class Stacked:
     def digest(self) -> str:
         """Hash of shape, type and numbers, whichever kind of file holds them."""
         digest = hashlib.sha256(f"{self._values.shape} {self._values.dtype.name}".encode())
-        for one in self._values:
-            digest.update(np.ascontiguousarray(one).data)
+        for image in self._values:
+            digest.update(np.ascontiguousarray(image).data)
         return digest.hexdigest()[:16]
 
     def picture(self, number: int) -> Image:
@@ -169,30 +169,30 @@ def _range_of(values: NDArray[Any], name: str) -> tuple[float, float]:
     return black, 1.0
 
 
-def pictures(place: str = "") -> Pictures:
-    """The images at a place, opened once as long as its files stay as they are; without one, those of `photographs`.
+def pictures(location: str = "") -> Pictures:
+    """The images at a location, opened once as long as its files stay as they are; without one, those of `photographs`.
 
     Raises:
-        BadParameter: There is nothing at that place, or no images, or several sets of them.
+        BadParameter: There is nothing at that location, or no images, or several sets of them.
         UsageError: A package is not installed.
     """
-    if not place:
+    if not location:
         return _files(photographs())
-    path = only_part(Path(place))
+    path = only_part(Path(location))
     files = sorted(path.iterdir()) if path.is_dir() else [path]
     if not path.exists():
-        raise BadParameter(f"images: there is no folder or file {place}")
-    stats = ((one, one.stat()) for one in files if one.is_file())
-    return _opened(path, tuple((one, stat.st_size, stat.st_mtime_ns) for one, stat in stats))
+        raise BadParameter(f"images: there is no folder or file {location}")
+    stats = ((file, file.stat()) for file in files if file.is_file())
+    return _opened(path, tuple((file, stat.st_size, stat.st_mtime_ns) for file, stat in stats))
 
 
 @lru_cache(4)
 def _opened(path: Path, files: tuple[tuple[Path, int, int], ...]) -> Pictures:
     if is_data_set(path):
-        found, name = images_in(path)
-        if isinstance(found, np.ndarray):
-            return Stacked(found, name)
-        return Encoded([f"row {row} of {name}" for row in range(len(found))], lambda row: found[row].as_py())
+        content, name = images_in(path)
+        if isinstance(content, np.ndarray):
+            return Stacked(content, name)
+        return Encoded([f"row {row} of {name}" for row in range(len(content))], lambda row: content[row].as_py())
     if path.suffix.lower() in TENSOR_FILES and path.is_file():
         return Stacked(*_tensor_in(path))
     images = [one for one, *_ in files if one.suffix.lower() in IMAGE_FILES]
@@ -214,20 +214,20 @@ def _tensor_in(path: Path) -> tuple[NDArray[Any], str]:
         BadParameter: The file cannot be read, or holds no such array, or several.
     """
     try:
-        found = _arrays_in(path)
+        arrays = _arrays_in(path)
     except Exception as error:  # whatever the libraries make of a file that is not theirs
         raise BadParameter(
             f"images: {path} cannot be read as a {path.suffix} file of plain numbers: objects and code are not loaded"
         ) from error
     for dimensions in (4, 3):  # masks and labels may lie beside images
-        chosen = [name for name, values in found.items() if values.ndim == dimensions]
+        chosen = [name for name, values in arrays.items() if values.ndim == dimensions]
         if len(chosen) == 1:
-            return found[chosen[0]], f"{chosen[0]} of {path}" if chosen[0] else str(path)
+            return arrays[chosen[0]], f"{chosen[0]} of {path}" if chosen[0] else str(path)
         if chosen:
             raise BadParameter(
                 f"images: {path} holds several tensors ({', '.join(chosen)}): save the one you mean alone"
             )
-    shapes = ", ".join(str(values.shape) for values in found.values())
+    shapes = ", ".join(str(values.shape) for values in arrays.values())
     raise BadParameter(f"images: {path} holds no tensor of images, but {shapes or 'none at all'}")
 
 
@@ -242,16 +242,16 @@ def _arrays_in(path: Path) -> Mapping[str, NDArray[Any]]:
     if kind == ".safetensors":
         from safetensors.torch import load_file
 
-        found: Any = load_file(path)
+        loaded: Any = load_file(path)
     else:
-        found = torch.load(path, map_location="cpu", weights_only=True, mmap=zipfile.is_zipfile(path))
-    several = dict(enumerate(found)) if isinstance(found, tuple | list) else found  # such as images and labels
+        loaded = torch.load(path, map_location="cpu", weights_only=True, mmap=zipfile.is_zipfile(path))
+    several = dict(enumerate(loaded)) if isinstance(loaded, tuple | list) else loaded  # such as images and labels
     named = several.items() if isinstance(several, Mapping) else [("", several)]
     tensors = {str(name): value.detach() for name, value in named if isinstance(value, Tensor)}
     return {name: (one.float() if one.dtype == torch.bfloat16 else one).numpy() for name, one in tensors.items()}
 
 
-def load_photographs(numbers: Sequence[int], side: int, place: str = "", channels: int = 3) -> Tensor:
+def load_photographs(numbers: Sequence[int], side: int, location: str = "", channels: int = 3) -> Tensor:
     """Some of `pictures`, beginning anew after the last: the square in the middle, resized to side x side pixels.
 
     Returns:
@@ -262,9 +262,9 @@ def load_photographs(numbers: Sequence[int], side: int, place: str = "", channel
     """
     from PIL import Image, ImageOps
 
-    images, found = [], pictures(place)
+    images, source = [], pictures(location)
     for number in numbers:
-        upright = ImageOps.exif_transpose(found.picture(number % len(found)))
+        upright = ImageOps.exif_transpose(source.picture(number % len(source)))
         if upright.mode.startswith("I"):  # 16 bits, which Pillow would cut off at 255
             upright = Image.fromarray((np.asarray(upright) / 257).round().clip(0, 255).astype(np.uint8))
         if upright.mode == "F":  # floats, as microscopes write them

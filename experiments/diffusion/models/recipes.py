@@ -1,10 +1,12 @@
 """Small models that are trained on the spot, by name.
 
 ``bandits list recipes`` names them; their settings stand in `bandits.experiments.diffusion.models.recipe_settings`.
-Widths of ``ae16``, ``lat_eps``, ``pix_eps`` and ``ts_eps`` are those of the project's specification; it leaves open
-what "L2" of the autoencoder is: here, the mean square of the latents. ``ts_eps`` makes series twice as rough as real;
-``ts_conv``, for as much CPU time, as rough. Every recipe states what its model must reach; one that does not is not
-used. With other settings than the recipe's own it is measured, and asked for nothing.
+The L2 penalty of an autoencoder is the mean square of its latents. Series of ``ts_eps`` are twice as rough as real
+ones; those of ``ts_conv``, for as much CPU time, are as rough. Every recipe states what its model must reach, and a
+model that fails is not used. With other settings than the recipe's own, it is only measured.
+
+The code of a recipe, and all that its ``uses`` names, is part of the key of its weights: after any change but of
+comments and of the words in a docstring, everybody's models are trained anew.
 """
 
 from __future__ import annotations
@@ -138,10 +140,10 @@ class _Eps:
         if "series" in settings:
             return {"mmd": self._discrepancy(model, parts(learnt)[0][::3], settings, seed)}
         held_out = _latents_or_data(settings, seed, "test")
-        found = {"held_out_loss": held_out_gate(self, model, learnt, held_out, settings)}
+        measured = {"held_out_loss": held_out_gate(self, model, learnt, held_out, settings)}
         if self.name in _MOST_MMD:
-            found["mmd"] = self._discrepancy(model, parts(held_out)[0], settings, seed)
-        return found
+            measured["mmd"] = self._discrepancy(model, parts(held_out)[0], settings, seed)
+        return measured
 
     def _discrepancy(
         self, model: nn.Module, data: Tensor, settings: Mapping[str, Any], seed: int

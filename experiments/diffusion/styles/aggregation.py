@@ -2,7 +2,7 @@
 
 Where all tokens stand in one row, those of a reference image bring its content along with its style. The mean of
 several attentions, each with some of the groups, leaves the prompt a voice of its own (Rout et al., ICLR 2025), and of
-the reference only the mean of its tokens is shown, which holds no places. As its authors released it, with p for the
+the reference only the mean of its tokens is shown, which holds no positions. As its authors released it, with p for the
 pooled text and m for that mean, all of them with the image's own tokens and the text:
 
     style alone          [p], [p, m], [m]
@@ -87,8 +87,8 @@ class Aggregated:
         """Attention of ``hidden_states`` (B, C, H, W) to tokens (B, N, width)."""
 
         def attend(tokens: Tensor) -> Tensor:
-            found: Tensor = self.inner(attn, hidden_states, encoder_hidden_states=tokens, **more)
-            return found
+            attended: Tensor = self.inner(attn, hidden_states, encoder_hidden_states=tokens, **more)
+            return attended
 
         if not self.active:
             return attend(encoder_hidden_states)

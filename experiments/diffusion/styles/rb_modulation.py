@@ -49,7 +49,7 @@ def rb_modulation(
         control: "proximal" or "exact", see above.
         optimiser: "gd", as in the paper's algorithm; or "adam" as in the authors' code, whose rate falls to 0.
         inner: Gradient steps before each step of the sampler.
-        rate: Their size.
+        rate: Size of these steps.
         anchor: Weight of staying near the model's own estimate; of the proximal control.
         until: Share of the steps that are steered.
     """

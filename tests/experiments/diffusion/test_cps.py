@@ -1,4 +1,4 @@
-"""CPS and its baselines where the data is Gaussian and all is known: the specification's numbers, and the contract.
+"""CPS and its baselines where the data is Gaussian and all is known: worked numbers, and the contract.
 
 With a Gaussian prior and equalities a sampler is an affine map of its draws. So its law is read off the sampler itself
 without error: one lane without noise gives the mean, one lane for each draw its share of the covariance.
@@ -65,7 +65,7 @@ def gaussian(covariance=CORRELATED):
     return GaussianEps(torch.zeros(len(covariance), dtype=F64), covariance, SCHEDULE)
 
 
-def test_the_schedule_is_that_of_the_specification():
+def test_the_schedule_has_the_worked_values():
     assert SCHEDULE.alpha(0) == pytest.approx(0.999900, abs=5e-7)
     assert SCHEDULE.alpha(199) == pytest.approx(0.132183, abs=5e-7)
 

@@ -1,4 +1,4 @@
-"""Projections and penalties: the specification's numbers, CLARABEL, and what must hold of any nearest point."""
+"""Projections and penalties: worked numbers, CLARABEL, and what must hold of any nearest point."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_a_price_on_the_mean_moves_every_entry_until_it_is_within_the_tolerance(
     close(constraints.penalised(x, weight), x.double() - moved)
 
 
-def test_a_bar_of_prices_moves_to_the_numbers_of_the_specification():
+def test_a_bar_of_prices_moves_to_the_worked_numbers():
     got = nearest_bar(torch.tensor([10, 9.5, 9.8, 10.4], dtype=torch.float64))
     close(got, [9.966667, 9.966667, 9.8, 9.966667])
 

@@ -1,6 +1,6 @@
 """PSLD and its controls on a linear codec with a Gaussian prior, where every step is known in closed form.
 
-The worked instance and its numbers are from the project's specification: data in R^4, latents in R^2, 3 entries seen.
+The worked instance: data in R^4, latents in R^2, 3 entries seen.
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
 """STSL: the second-order surrogate against exact values, on two Gaussians in one dimension, and in the loop.
 
-Numbers are from the project's specification: weights 1/2, means -1 and 1, variance 0.04; alpha 0.5, z = 0.4, sigma 0.5,
-y = 1.2.
+The worked instance: weights 1/2, means -1 and 1, variance 0.04; alpha 0.5, z = 0.4, sigma 0.5, y = 1.2.
 """
 
 from __future__ import annotations

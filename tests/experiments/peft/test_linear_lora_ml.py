@@ -38,7 +38,7 @@ def setting(samples=range(3), *, d=10, k=1, tasks=3, n_train=5000):
 def test_three_tasks_recover_the_base_and_beat_standard_retraining():
     """Published constants, but a third of the steps: later ones change nothing.
 
-    Medians measured for the specification: 0.0017, 31.3, 0.0129 and |A - A*| = 0.0095.
+    Reference medians: 0.0017, 31.3, 0.0129 and |A - A*| = 0.0095.
     """
     seeds = range(5)
     truth, data, new = setting(seeds)

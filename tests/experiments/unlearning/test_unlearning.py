@@ -48,7 +48,7 @@ def test_gradients_of_answers_are_those_of_each_sample_alone():
     asked = request()
     x = asked.kept[0]
     found = output_gradients(asked, x)
-    answers = asked.nets.each(lambda net, own: asked.answers.outputs(net(own)), x)
+    answers = asked.nets.each(lambda net, own: asked.readout.outputs(net(own)), x)
     assert found.shape == (2, 4 * 8 + 8 + 8 * 5 + 5, 12)
     for column in (0, 5, 6, 11):
         slow = torch.autograd.grad(answers[:, column].sum(), asked.nets.parameters(), retain_graph=True)
