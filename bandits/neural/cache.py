@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable
 from typing import Any, TypeVar
@@ -77,11 +76,9 @@ def holds_models() -> bool:
 
 
 def forget_models() -> None:
-    """Drop all models of this process, and give their memory back."""
+    """Drop all models of this process."""
     while _caches:
         _caches.popitem()[1].clear()  # batches that are done still hold the cache
-    gc.collect()
-    torch.cuda.empty_cache()  # does nothing where no GPU was used
 
 
 def size_of(model: Any, _seen: set[int] | None = None) -> int:

@@ -19,7 +19,10 @@ __all__ = ["put_back", "randomness_kept", "seed_everything", "states"]
 
 def seed_everything(seed: int) -> None:
     """Seed the common generators of torch (on all devices), NumPy and Python with a number below 2^64."""
-    torch.manual_seed(seed)
+    if torch.accelerator.is_available():
+        torch.manual_seed(seed)
+    else:  # manual_seed would note a traceback for each kind of device, which takes longer than a small batch
+        torch.default_generator.manual_seed(seed)
     np.random.seed([seed % 2**32, seed >> 32])  # noqa: NPY002 - the common generator is what this is about
     random.seed(seed)
 

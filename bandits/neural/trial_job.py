@@ -7,6 +7,7 @@ by rounding only (and by nothing where sums do not depend on the size of the bat
 
 from __future__ import annotations
 
+import gc
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -94,9 +95,7 @@ class TrialJob(CellJob):
         with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
             seconds = self._seconds()
         if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
-            from .cache import forget_models
-
-            forget_models()
+            _free_memory()
         known = seconds is not None
         return Estimate(seconds or _GUESS_S, rows=256, chunk=self.at_once, grain=self.at_once, measured=known)
 
@@ -190,7 +189,7 @@ class TrialJob(CellJob):
 
     def _halving(self, first: int, size: int, notes: list[str], listeners: Listeners | None) -> Iterator[Batch]:
         """Run a batch; if it does not fit into memory, first without the models of others, and then in halves."""
-        from .cache import forget_models, holds_models
+        from .cache import holds_models
 
         job, stop, emptied = f"{self.key} {self.device}", first + size, False
         while first < stop:
@@ -211,7 +210,7 @@ class TrialJob(CellJob):
             if not crowded:
                 _fits[job] = size // 2
                 notes.append(f"{self.label}: out of memory with {size} replications at once, goes on with {size // 2}")
-            forget_models()  # only now is the error gone, and with it what it held
+            _free_memory()  # only now is the error gone, and with it what it held
             emptied = True
 
     def _batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
@@ -256,6 +255,16 @@ def _out_of_memory(error: BaseException) -> bool:
     words = ("out of memory", "CUBLAS_STATUS_ALLOC_FAILED", "can't allocate memory")
     known = isinstance(error, torch.cuda.OutOfMemoryError | MemoryError)
     return known or (isinstance(error, RuntimeError) and any(word in str(error) for word in words))
+
+
+def _free_memory() -> None:
+    import torch
+
+    from .cache import forget_models
+
+    forget_models()
+    gc.collect()
+    torch.cuda.empty_cache()  # does nothing where no GPU was used
 
 
 def _grid(first: int, count: int, size: int) -> Iterator[tuple[int, int]]:
