@@ -6,6 +6,7 @@ import importlib.util
 import socket
 from contextlib import contextmanager
 from dataclasses import replace
+from functools import cache
 
 import pytest
 
@@ -116,16 +117,20 @@ def walks(plugin):
     return plugin(TRIAL, "walks.py")
 
 
+@cache
+def _lines_of_days():
+    from neural_models import written_day
+
+    return [",".join(f"{x:.6f}" for x in written_day(day).tolist()) + f":{1 + day % 2}" for day in range(1096)]
+
+
 @pytest.fixture
 def days_of_power(tmp_path, monkeypatch):
     """A folder with files in the form of sktime's on power demand, whose days are made up."""
-    from neural_models import written_day
-
     folder = tmp_path / "sktime" / "datasets" / "data" / "ItalyPowerDemand"
     folder.mkdir(parents=True)
     (tmp_path / "sktime" / "__init__.py").touch()
-    for part, days in (("TRAIN", range(67)), ("TEST", range(67, 1096))):
-        lines = [",".join(f"{x:.6f}" for x in written_day(day).tolist()) + f":{1 + day % 2}" for day in days]
+    for part, lines in (("TRAIN", _lines_of_days()[:67]), ("TEST", _lines_of_days()[67:])):
         head = ["#comment: with a colon", "@seriesLength 24", "@classLabel true 1 2", "@data"]
         (folder / f"ItalyPowerDemand_{part}.ts").write_text("\n".join(head + lines) + "\n")
     monkeypatch.syspath_prepend(tmp_path)
@@ -168,9 +173,10 @@ def alone(plugin):
 @pytest.fixture
 def unmeasured(monkeypatch):
     """Cells run without a pilot before, in a third of the time."""
-    from bandits.experiments.diffusion.photographs import RestorePhotographs
+    from bandits.registry import entries
 
-    monkeypatch.setattr(RestorePhotographs, "pilot", {})
+    for entry in entries("trial"):
+        monkeypatch.setattr(entry.target, "pilot", {}, raising=False)
 
 
 @pytest.fixture(scope="module")

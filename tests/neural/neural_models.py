@@ -8,10 +8,11 @@ from bandits import trial
 from bandits.experiments.diffusion.constrained_series import _METHODS as ON_SERIES
 from bandits.experiments.diffusion.inverse.operators import Matrix
 from bandits.experiments.diffusion.models.analytic import GaussianEps, GMMEps, LinearCodec
+from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.experiments.diffusion.restoration_trials import RestoreMixture
 from bandits.experiments.diffusion.restore_images import RestoreDigits
 from bandits.neural.noise import Noise
-from bandits.neural.pipelines.schedule import Schedule, scaled_linear
+from bandits.neural.pipelines.schedule import Schedule, linear, scaled_linear
 
 F64 = torch.float64
 SD = scaled_linear()
@@ -68,6 +69,17 @@ def mixture_eps(schedule: Schedule = SD, size: int = 2) -> GMMEps:
     covariances = 0.05 * torch.eye(size, dtype=F64).expand(3, size, size).clone()
     covariances[2] += 0.04
     return GMMEps(tensor([0.5, 0.3, 0.2]), means, covariances, schedule)
+
+
+def restore_plainly(model, noise, steps=3):
+    diffusion = Diffusion(model, linear(), noise, steps=steps, eta_d=0.5)
+
+    def update(z, t, earlier):
+        eps, clean = diffusion.denoise(z, t)
+        return diffusion.step(clean, eps, t, earlier)
+
+    with torch.no_grad():
+        return play(diffusion, noise.normal(4), update)
 
 
 def written_day(day: int) -> torch.Tensor:

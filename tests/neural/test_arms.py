@@ -11,12 +11,14 @@ import pandas as pd
 import pyarrow.parquet as pq
 import pytest
 
-from bandits import NeuralExperiment, load, registry, trial
+from bandits import NeuralExperiment, load, register_trial, trial
 from bandits.errors import BadParameter, NotLogged
 from bandits.plots import gains
-from bandits.registry import Entry
+from bandits.plugins import load_plugin
 from bandits.results import trial_summaries
 from bandits.results.arms import Values
+from bandits.runs import start
+from bandits.scheduler import Settings
 from bandits.statistics.comparison import Sample, compare_samples
 from bandits.statistics.crossed import crossed_mean
 from bandits.store.parts import encode
@@ -239,8 +241,8 @@ def test_an_arm_without_networks_is_paired_with_each_network_of_another():
         ("smaller_is_better", ("score",), "'score' stands in larger_is_better and in smaller_is_better"),
     ],
 )
-def test_what_a_class_says_of_its_trials_is_checked_before_they_run(monkeypatch, attribute, value, says):
-    class Said:
+def test_what_a_class_says_of_its_trials_is_checked_before_they_run(attribute, value, says):
+    class Declaring:
         pooled, larger_is_better = ("net",), ("score",)
 
         def __init__(self, *, net: int = 0):
@@ -248,17 +250,14 @@ def test_what_a_class_says_of_its_trials_is_checked_before_they_run(monkeypatch,
 
         def run(self, batch) -> None: ...
 
-    setattr(Said, attribute, value)
-    known = registry._entries
-    said = {"said": Entry("said", "trial", Said, "", "", "")}
-    monkeypatch.setattr(registry, "_entries", known | {"trial": known["trial"] | said})
+    setattr(Declaring, attribute, value)
+    register_trial("declaring")(Declaring)
     with pytest.raises(BadParameter) as caught:
-        NeuralExperiment(name="said", trials=[trial("said")], replications=1).plan()
-    assert str(caught.value).startswith("the class of trial 'said': ") and says in str(caught.value)
+        NeuralExperiment(name="declaring", trials=[trial("declaring")], replications=1).plan()
+    assert "'declaring'" in str(caught.value) and says in str(caught.value)
 
 
 def test_replications_that_end_early_count_with_their_last_value(bandits, plugin, tmp_path):
-    """They were left out, and the others stood for all."""
     study = plugin(
         "from bandits import NeuralExperiment, register_trial, trial\n"
         "@register_trial('short')\n"
@@ -274,7 +273,7 @@ def test_replications_that_end_early_count_with_their_last_value(bandits, plugin
     assert bandits("run", study, "--full", "--out", tmp_path / "r", "--backend", "serial").code == 0
     (row,) = load(tmp_path / "r").summary(metric="loss").to_dict("records")
     assert (row["replications"], row["mean"], row["step"]) == (4, 4.0, 20)
-    with pytest.raises(NotLogged, match="nothing was logged at step 20"):  # the table was empty
+    with pytest.raises(NotLogged, match="nothing was logged at step 20"):
         load(tmp_path / "r").best("psnr", at=20)
 
 
@@ -300,19 +299,20 @@ def test_the_note_says_which_interval_it_is_where_every_item_is_there_once(items
     assert plain == (items is None) and says in interval_note(pd.DataFrame([row]))
 
 
-def test_differences_name_each_method_once_for_metrics_side_by_side(study, monkeypatch):
-    real = gains._panels(load(study))
-    task, ((metric, reference, found),) = next(iter(real.items()))
-    monkeypatch.setattr(
-        gains, "_panels", lambda opened: {task: [(f"{metric} {i}", reference, found) for i in range(5)]}
+def test_differences_name_each_method_once_for_metrics_side_by_side(plugin, tmp_path):
+    metrics = tuple(f"m{i}" for i in range(5))
+    five = STUDY.replace('("sharpness",)', repr(metrics)).replace(
+        'batch.log(1, "sharpness",', "for metric in self.larger_is_better:\n            batch.log(1, metric,"
     )
-    upper, lower = gains.draw_gains(load(study)).subfigs
-    assert (upper.get_suptitle(), lower.get_suptitle()) == (f"{task}: better than {reference} by", "")
-    assert [axis.get_xlabel() for axis in [*upper.axes, *lower.axes]] == [f"{metric} {i}" for i in range(5)] + [""]
-    assert {label.get_text() for label in upper.axes[0].get_yticklabels()} == set(found)
-    left, right = upper.axes[1].get_xlim()
+    whole = load_plugin(plugin(five, "lenses.py")).EXPERIMENT
+    start(whole.replace(trials=whole.trials[:4]), tmp_path / "run", Settings("serial"))
+    log = load(tmp_path / "run")
+    upper, lower = gains.draw_gains(log).subfigs
+    assert "thin" in upper.get_suptitle() and lower.get_suptitle() == ""
+    assert [axis.get_xlabel() for axis in [*upper.axes, *lower.axes]] == [*metrics, ""]
+    means = log.summary(metric="m1").set_index("trial")["mean"]
+    labels = [label.get_text() for label in upper.axes[0].get_yticklabels()]
+    assert sorted(labels) == sorted(means.index.drop("thin"))
     dots = {line.get_ydata()[0]: line.get_xdata()[0] for line in upper.axes[1].lines if len(line.get_xdata()) == 1}
-    means = [found[label.get_text()].mean for label in upper.axes[0].get_yticklabels()]
-    assert dots == {y: min(max(mean, left), right) for y, mean in enumerate(means)}, (
-        "one that is far stands at the edge"
-    )
+    inside = (means[labels] - means["thin"]).clip(*upper.axes[1].get_xlim())
+    assert dots == pytest.approx(dict(enumerate(inside))), "one that is far stands at the edge"

@@ -6,6 +6,7 @@ import inspect
 import math
 import types
 import typing
+from itertools import product
 
 import pytest
 import torch
@@ -13,7 +14,6 @@ from neural_models import CODEC, SD, THREE, Y, mixture_eps, noise, standard_norm
 
 from bandits import trial
 from bandits.errors import BadParameter
-from bandits.experiments.diffusion import constrained_series
 from bandits.experiments.diffusion.constrained import constraints as sets
 from bandits.experiments.diffusion.constrained.cop import cop
 from bandits.experiments.diffusion.constrained.cps import cps
@@ -144,7 +144,7 @@ def test_a_method_refuses_what_a_parameter_cannot_be(name, parameter, values):
 
 # --- trials ---
 
-EVERY = [(entry.name, name) for entry in entries("trial") for name in inspect.signature(entry.target).parameters]
+EVERY = {entry.name: list(inspect.signature(entry.target).parameters) for entry in entries("trial")}
 ANY = ["a", None, 2.5, -1, math.nan, math.inf, -math.inf, [1], [], {"x": 1}, 1e300, 10**30, 10**400]
 TAKEN = {
     "mean": [2.5, -1, 10**30],
@@ -182,22 +182,23 @@ def taken(parameter):
     return TAKEN.get(parameter, [2.5] if parameter in ABOVE_1 else [])
 
 
-@pytest.mark.parametrize(("name", "parameter"), EVERY)
-@pytest.mark.parametrize("declared", [True, False], ids=["declared", "built"])
-def test_a_trial_refuses_what_a_parameter_cannot_be(name, parameter, declared):
+@pytest.mark.parametrize("name", EVERY)
+def test_a_trial_refuses_what_a_parameter_cannot_be(name):
     """Before anything is trained: where it is declared, and where its class is called."""
-    target = lookup("trial", name).target
-    for value in [value for value in ANY if not any(value is sound or value == sound for sound in taken(parameter))]:
-        with pytest.raises(ValueError, match=parameter.removesuffix("s")) as found:
-            given = {**NEEDED.get(name, {}), parameter: value}
-            trial(name, **given).build() if declared else target(**given)
-        assert "\n" not in str(found.value)
+    ways = {"declared": lambda **given: trial(name, **given).build(), "built": lookup("trial", name).target}
+    for parameter, value, way in product(EVERY[name], ANY, ways):
+        if not any(value is sound or value == sound for sound in taken(parameter)):
+            with pytest.raises(ValueError, match=parameter.removesuffix("s")) as refused:
+                ways[way](**{**NEEDED.get(name, {}), parameter: value})
+                pytest.fail(f"{parameter}={value!r:.60} is taken where the trial is {way}")
+            assert "\n" not in str(refused.value)
 
 
-@pytest.mark.parametrize(("name", "parameter"), EVERY)
-def test_what_is_sound_is_not_refused(name, parameter):
-    for value in taken(parameter):
-        trial(name, **{**NEEDED.get(name, {}), parameter: value}).build()
+@pytest.mark.parametrize("name", EVERY)
+def test_what_is_sound_is_not_refused(name):
+    for parameter in EVERY[name]:
+        for value in taken(parameter):
+            trial(name, **{**NEEDED.get(name, {}), parameter: value}).build()
 
 
 @pytest.mark.parametrize(
@@ -225,7 +226,9 @@ def test_a_size_that_cannot_be_is_refused_where_it_is_declared(name, parameters,
 @pytest.mark.usefixtures("days_of_power")
 def test_windows_are_as_many_as_the_series_have(name):
     series = load_series(name)
-    assert (len(series.validation), len(series.test)) == constrained_series._WINDOWS[name]
+    for split in ("validation", "test"):
+        with pytest.raises(BadParameter, match=f"has {len(getattr(series, split))} windows"):
+            trial("constrained_series", series=name, split=split, samples=10**6).build()
 
 
 def test_digits_have_as_many_samples_as_the_trial_says():

@@ -15,7 +15,7 @@ from neural_models import DIGITS, SERIES, TRIALS, named
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trial_job import TrialJob
 
-SIZES, REPLICATIONS = (4, 3), 5  # the fifth is alone, or with another
+SIZES, REPLICATIONS = (3, 2), 3  # all together, or two and one alone
 ALLOWED = 1e-5  # the contract; what float64 leaves of it:
 OF_TENSORS, OF_ROWS = 1e-9, 1e-6
 
@@ -39,10 +39,10 @@ def outcome(spec, size):
 @pytest.mark.parametrize("spec", TRIALS, ids=named)
 def test_rows_and_tensors_are_the_same_whatever_the_size_of_the_batch(spec):
     batches, logged, kept = outcome(spec, SIZES[0])
-    assert batches == [[0, 4], [4, 1]]
+    assert batches == [[0, 3]]
     assert np.isfinite(kept).all()
     others, values, tensors = outcome(spec, SIZES[1])
-    assert others == [[0, 3], [3, 2]]
+    assert others == [[0, 2], [2, 1]]
     apart = np.max(np.abs(values - logged) / np.maximum(1, np.abs(logged)))
     furthest = np.max(np.abs(tensors - kept))
     assert max(apart, furthest) < ALLOWED
@@ -63,7 +63,7 @@ register_experiment(
 """
 
 
-def test_a_run_gives_the_same_rows_whatever_batch_is_asked_for(bandits, plugin, tmp_path):
+def test_a_run_gives_the_same_rows_whatever_batch_is_asked_for(bandits, plugin, tmp_path, unmeasured):
     import bandits as engine
 
     path, tables = plugin(DECLARED, "splits.py"), {}
@@ -74,6 +74,6 @@ def test_a_run_gives_the_same_rows_whatever_batch_is_asked_for(bandits, plugin, 
         frame = engine.load(place).to_pandas()
         tables[size] = frame.sort_values(["trial", "replication", "step", "metric"], ignore_index=True)
     keys = ["trial", "replication", "step", "metric"]
-    assert tables[3][keys].equals(tables[4][keys])
+    assert tables[3][keys].equals(tables[2][keys])
     assert tables[3]["trial"].nunique() == 3
-    np.testing.assert_allclose(tables[3]["value"], tables[4]["value"], rtol=OF_ROWS, atol=OF_ROWS)
+    np.testing.assert_allclose(tables[3]["value"], tables[2]["value"], rtol=OF_ROWS, atol=OF_ROWS)

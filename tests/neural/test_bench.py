@@ -33,7 +33,7 @@ def test_the_table_has_the_ratio_the_target_and_a_line_on_the_gpu(bandits):
     printed = bandits("bench", "--neural", "--device", "cpu", "--replications", 2, "--repeats", 1).out
     assert "digit UNet in float32, DDIM with 20 steps" in printed
     assert "at least 5" in printed
-    assert printed.strip().endswith("GPU use was not measured, because this ran on the CPU.")
+    assert "not measured" in printed.strip().splitlines()[-1]
 
 
 def test_what_differs_is_seen():

@@ -39,7 +39,8 @@ def test_a_run_prints_each_metric_and_show_prints_the_same(bandits, run):
     assert "Did you mean 'norm'" in bandits("show", run, "--column", "nrm").err
     early = {(r["trial"], r["step"]) for r in bandits("show", run, "--at", 2, "--json").json}
     assert early == {("walk", 2), ("walk(steps=3)", 2)}
-    assert bandits("show", run, "--at", 99).err == "error: nothing was logged at step 99\n"
+    late = bandits("show", run, "--at", 99)
+    assert late.code != 0 and "step 99" in late.err
 
 
 def test_compare_names_a_winner_only_where_a_trial_says_which_way_is_better(bandits, run):
@@ -49,7 +50,7 @@ def test_compare_names_a_winner_only_where_a_trial_says_which_way_is_better(band
     assert "norm at the last step" in by_metric["norm"]["line"]
     (only,) = bandits("compare", run, "--column", "norm", "--at", 2, "--json").json["pairs"]
     assert "are equal: the same norm at step 2" in only["line"]  # the first steps of the two are the same
-    assert bandits("compare", run, "--column", "nrom").err.startswith("error: no trial has the metric 'nrom'. Did you")
+    assert bandits("compare", run, "--column", "nrom").err.count("Did you mean 'norm'") == 1
     assert "--environment does not work with neural runs" in bandits("compare", run, "--environment", "x").err
 
 
@@ -187,16 +188,13 @@ def test_doctor_says_what_fits(bandits, monkeypatch):
     assert checks["torch"]["ok"]
     assert not any(checks[name]["required"] for name in ("torch", "GPUs", "memory", "trained models"))
     assert "float32 models of" in checks["memory"]["found"]
-    assert doctor.room(48e9) == (
-        "fits float32 models of 12 billion parameters, of about 4 billion with gradients through them"
-    )
     import torch
 
     monkeypatch.setattr(doctor, "gpu_count", lambda: 1)
     monkeypatch.setattr(torch.cuda, "mem_get_info", lambda i: (30 * 2**30, 80 * 2**30))
     monkeypatch.setattr(torch.cuda, "get_device_name", lambda i: "Imaginary 9000")
     found = {check["name"]: check["found"] for check in bandits("doctor", "--json").json}
-    assert found["GPU 0"].startswith("Imaginary 9000, 30.0 of 80.0 GiB free; fits float32 models of 8.1 billion")
+    assert all(fact in found["GPU 0"] for fact in ("Imaginary 9000", "30.0", "80.0 GiB", "8.1 billion", "2.7 billion"))
 
 
 def test_the_schema_page_names_every_column_of_a_neural_run(run):

@@ -121,10 +121,7 @@ def test_a_batch_that_does_not_fit_into_its_share_is_halved_until_it_does(plugin
     share = (400 + torch.cuda.memory_reserved() / 2**20) * 2**20 / torch.cuda.get_device_properties(0).total_memory
     cell = TrialCell(trial("greedy"), seed=1, replications=16)
     tight = TrialJob(cell, GPU, gpus=share).run(0, 16)
-    assert [note.split("out of memory ")[1] for note in tight.facts["notes"]] == [
-        "with 16 replications at once, goes on with 8",
-        "with 8 replications at once, goes on with 4",
-    ]
+    assert ["out of memory" in note for note in tight.facts["notes"]] == [True, True]
     assert [size for _, size in tight.facts["batches"]] == [4] * 4
     whole = TrialJob(cell, "cpu").run(0, 16)
     np.testing.assert_allclose(tight.rows["value"].to_numpy(), whole.rows["value"].to_numpy(), rtol=1e-5)

@@ -61,43 +61,43 @@ def sampled(model, z, steps, cond, **guidance):
 
 def test_stable_diffusion_xl_samples_as_the_library_does():
     pipeline, z = tiny_xl(), drawn(4, 8, 8)
-    told, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(32)) for seed in (1, 3))
-    given = {"prompt_embeds": told.words, "pooled_prompt_embeds": told.pooled}
+    cond, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(32)) for seed in (1, 3))
+    given = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
     given |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
     given = {name: value.expand(2, *value.shape[1:]) for name, value in given.items()}
     theirs = pipeline(**given, latents=z, num_inference_steps=5, guidance_scale=4.0, output_type="latent").images
-    ours = sampled(StableDiffusionXL(pipeline), z, 5, told, uncond=empty, scale=4.0)
+    ours = sampled(StableDiffusionXL(pipeline), z, 5, cond, uncond=empty, scale=4.0)
     assert torch.allclose(ours, theirs, atol=1e-3 * float(theirs.abs().max()))
-    other = sampled(StableDiffusionXL(pipeline), z, 5, Words(told.words, empty.pooled), uncond=empty, scale=4.0)
+    other = sampled(StableDiffusionXL(pipeline), z, 5, Words(cond.words, empty.pooled), uncond=empty, scale=4.0)
     assert not torch.allclose(ours, other, atol=0.01), "the pooled text matters"
 
 
 def test_stable_diffusion_3_samples_as_the_library_does_at_the_same_times():
     """A step of DDIM is Euler's step of the flow, in other coordinates."""
     pipeline, z = tiny_3(), drawn(4, 8, 8)
-    told = Words(Noise(1, [0]).normal(5, 64), Noise(1, [1]).normal(64))
+    cond = Words(Noise(1, [0]).normal(5, 64), Noise(1, [1]).normal(64))
     model = denoisers.FlowDenoiser(StableDiffusion3(pipeline))
     alphas = np.array([model.schedule.alpha(t) for t, _ in model.schedule.steps(5, model.first(5))])
     size = np.sqrt(alphas) + np.sqrt(1 - alphas)
     times = np.sqrt(1 - alphas) / size
     theirs = pipeline(
-        prompt_embeds=told.words.expand(2, -1, -1), pooled_prompt_embeds=told.pooled.expand(2, -1), guidance_scale=1.0,
+        prompt_embeds=cond.words.expand(2, -1, -1), pooled_prompt_embeds=cond.pooled.expand(2, -1), guidance_scale=1.0,
         sigmas=(times / (3 - 2 * times)).tolist(), num_inference_steps=5, latents=z / size[0], output_type="latent",
     ).images  # fmt: skip  # the library's arguments in rows; it shifts the times by 3
-    assert torch.allclose(sampled(model, z, 5, told), theirs, atol=1e-4)
+    assert torch.allclose(sampled(model, z, 5, cond), theirs, atol=1e-4)
     assert not torch.allclose(theirs, z, atol=0.1)
 
 
 def test_stable_diffusion_3_is_a_flow_at_the_librarys_times():
     pipeline, z = tiny_3(), drawn(4, 8, 8)
-    told, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(64)) for seed in (1, 3))
-    given = {"prompt_embeds": told.words, "pooled_prompt_embeds": told.pooled}
+    cond, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(64)) for seed in (1, 3))
+    given = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
     given |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
     given = {name: value.expand(2, *value.shape[1:]) for name, value in given.items()}
     theirs = pipeline(**given, latents=z, num_inference_steps=4, guidance_scale=3.0, output_type="latent").images
     model = StableDiffusion3(pipeline)
     with torch.no_grad():
-        ours = Flow(model, model.times(4, 16), cond=told, uncond=empty, scale=3.0).sample(z)
+        ours = Flow(model, model.times(4, 16), cond=cond, uncond=empty, scale=3.0).sample(z)
     assert torch.allclose(ours, theirs, atol=1e-5)
 
 

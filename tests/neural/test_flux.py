@@ -65,15 +65,15 @@ def prompt(value: float, guidance: float = 3.5) -> Prompt:
 
 def test_sampling_is_the_librarys_to_the_bit():
     pipeline = tiny()
-    flux, told = Flux(pipeline), prompt(0.3)
+    flux, cond = Flux(pipeline), prompt(0.3)
     z = noise(0, 1).normal(4, 8, 8).float()
     packed = pipeline._pack_latents(z, 2, 4, 8, 8)
     with torch.no_grad():
         theirs = pipeline(
-            prompt_embeds=told.words.expand(2, -1, -1), pooled_prompt_embeds=told.pooled.expand(2, -1), latents=packed,
+            prompt_embeds=cond.words.expand(2, -1, -1), pooled_prompt_embeds=cond.pooled.expand(2, -1), latents=packed,
             num_inference_steps=4, height=64, width=64, output_type="latent",
         ).images  # fmt: skip  # the library's arguments in rows
-        ours = Flow(flux, flux.times(4, 64), cond=told).sample(z)
+        ours = Flow(flux, flux.times(4, 64), cond=cond).sample(z)
     assert torch.equal(pipeline._pack_latents(ours, 2, 4, 8, 8), theirs)
     assert not torch.allclose(ours, z, atol=0.1)
 
@@ -81,19 +81,19 @@ def test_sampling_is_the_librarys_to_the_bit():
 @pytest.mark.parametrize("dtype", [torch.float32, torch.float16, torch.bfloat16])
 def test_a_network_is_told_the_times_that_the_library_tells_it(dtype):
     pipeline = tiny().to(dtype)
-    flux, told, heard = Flux(pipeline), prompt(0.3), []
+    flux, cond, heard = Flux(pipeline), prompt(0.3), []
     pipeline.transformer.register_forward_pre_hook(
         lambda network, unnamed, named: heard.append(named["timestep"]), with_kwargs=True
     )
     pipeline(
-        prompt_embeds=told.words.to(dtype), pooled_prompt_embeds=told.pooled.to(dtype), num_inference_steps=20,
+        prompt_embeds=cond.words.to(dtype), pooled_prompt_embeds=cond.pooled.to(dtype), num_inference_steps=20,
         height=64, width=64, output_type="latent",
     )  # fmt: skip  # the library's arguments in rows
     theirs, times = torch.cat(heard), flux.times(20, 64)[:-1]
     heard.clear()
     with torch.no_grad():
         for time in times:
-            flux.u(torch.zeros(1, 4, 8, 8, dtype=dtype), torch.tensor([time]), told)
+            flux.u(torch.zeros(1, 4, 8, 8, dtype=dtype), torch.tensor([time]), cond)
     assert torch.equal(torch.cat(heard), theirs)
 
 
@@ -111,7 +111,7 @@ def test_codec_is_the_shifted_and_scaled_vae():
     assert torch.equal(flux.decode(z), flux.vae.decode(z / 0.3 + 0.1).sample)
 
 
-def test_photographs_are_edited_by_a_pipeline(bandits, folder, tmp_path):
+def test_photographs_are_edited_by_a_pipeline(bandits, folder, tmp_path, unmeasured):
     given = ("--model", folder, "--set", "*.size=64", "--backend", "serial", "--device", "cpu")
     answer = bandits("run", "rf_inversion", *given, "--replications", 1, "--out", tmp_path / "run", "--report")
     assert answer.code == 0, answer.err

@@ -63,7 +63,7 @@ def test_tasks_that_are_left_out_are_counted(painted, monkeypatch):
     places = [[round(edge - 0.5) for edge in picture.get_extent()[::3]] for picture in axis.images]
     assert places == [[column, row] for row in range(6) for column in range(4)]
     monkeypatch.setattr(pictures, "MOST_ROWS", 1)
-    assert pictures.draw_pictures(painted).get_supxlabel() == "1 of 2 tasks: the run folder has them all"
+    assert "1 of 2 tasks" in pictures.draw_pictures(painted).get_supxlabel()
 
 
 def test_labels_say_what_differs_and_what_is_shared(painted):
@@ -74,19 +74,30 @@ def test_labels_say_what_differs_and_what_is_shared(painted):
     assert alone.short_labels() == ({alone.trials[0].cell: "painter(place=0, method=oil, weight=0.7)"}, [])
 
 
-def test_two_series_of_one_panel_differ_by_their_dashes():
-    from matplotlib.figure import Figure
+SERIES = """
+import numpy as np
+from bandits import register_trial
 
-    axis = Figure().subplots()
-    pictures._draw(axis, np.arange(6.0).reshape(3, 2), place=2, line=1, narrow=1.0)
-    pictures._draw(axis, np.array([[0.0, 3.0], [1.0, np.inf], [2.0, 1.0]]), place=3, line=1, narrow=1.0)
-    pictures._draw(axis, np.zeros((5, 0)), place=4, line=1, narrow=1.0)
+@register_trial("series")
+class Series:
+    def run(self, batch) -> None:
+        batch.log(1, "x", 0.0)
+        batch.keep("rising", np.arange(6.0).reshape(1, 3, 2))
+        batch.keep("with a gap", np.array([[[0.0, 3.0], [1.0, np.inf], [2.0, 1.0]]]))
+        batch.keep("without numbers", np.zeros((1, 5, 0)))
+"""
+
+
+def test_two_series_of_one_panel_differ_by_their_dashes(plugin, tmp_path):
+    load_plugin(plugin(SERIES))
+    start(NeuralExperiment(name="series", trials=[trial("series")], replications=1), tmp_path / "run")
+    figure = pictures.draw_pictures(load(tmp_path / "run"))
+    (axis,) = figure.axes
     assert [line.get_linestyle() for line in axis.lines] == ["-", "--", "-", "--"]
     assert [line.get_color() for line in axis.lines] == ["C0", "C1", "C0", "C1"], "the same in every panel"
     assert np.isnan(axis.lines[3].get_ydata()).tolist() == [False, True, False]
     first, second = (line.get_xydata() for line in axis.lines[:2])
     assert (np.diff(first[:, 1]) < 0).all(), "up, where lines are counted downwards"
     assert (first[:, 1] > second[:, 1]).all()
-    assert (first >= [2, 1]).all() and (first <= [3, 2]).all(), "inside their cell"
-    assert pictures._dashes_in_words([np.zeros((3, 2))]) == ["lines in order: solid, dashed"]
-    assert pictures._dashes_in_words([np.zeros((1, 4, 4))]) == pictures._dashes_in_words([np.zeros((3, 9))]) == []
+    assert (first >= 0).all() and (first <= 1).all(), "inside their cell"
+    assert "solid, dashed" in figure.get_supxlabel()

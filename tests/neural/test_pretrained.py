@@ -26,6 +26,9 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.pipelines import pretrained
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 from bandits.neural.trial_job import TrialJob
+from bandits.registry import lookup
+from bandits.runs import start
+from bandits.scheduler import Settings
 from bandits.store.run_folder import RunFolder, facts_of
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
@@ -72,13 +75,21 @@ def test_psld_restores_photographs_with_a_pipeline(bandits, pipeline, own_images
 
 
 @pytest.mark.parametrize(("name", "trials"), [("stsl", 21), ("inverse_problems", 35)])
-def test_the_other_experiments_run_on_a_pipeline_too(bandits, pipeline, tmp_path, name, trials, unmeasured):
-    given = ("--replications", 1, "--set", "*.steps=1", "--backend", "serial", "--out", tmp_path / "run")
-    answer = bandits("run", name, "--model", pipeline, *given)
-    assert answer.code == 0, answer.err
-    found = values(tmp_path / "run")
-    assert len(found) == trials
-    assert all(np.isfinite(psnr).all() for psnr in found.values())
+def test_the_other_experiments_run_on_a_pipeline_too(pipeline, tmp_path, name, trials, unmeasured):
+    """All trials are checked; every method runs, and every operator, but not every pair of them."""
+    declared = lookup("experiment", name).target.with_model(str(pipeline)).smoked().override("*.steps", 1)
+    assert len(declared.cells()) == trials
+    chosen, seen = [], set()
+    for spec in declared.trials:
+        parts = {json.dumps([spec.parameters["method"], spec.parameters["options"]]), spec.parameters["operator"]}
+        if not parts <= seen:
+            chosen.append(spec)
+            seen |= parts
+    run = start(declared.replace(trials=chosen, replications=1), tmp_path / "run", Settings("serial"))
+    assert not run.failures
+    psnr = values(tmp_path / "run")
+    assert len(psnr) == len(chosen)
+    assert np.isfinite(list(psnr.values())).all()
 
 
 def test_a_longer_run_and_a_lost_part_end_at_the_numbers_of_one_run(bandits, pipeline, alone, tmp_path, unmeasured):

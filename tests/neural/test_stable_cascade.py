@@ -72,10 +72,10 @@ def test_the_prior_is_asked_as_the_library_asks_it(folder):
     ours, heard = StableCascade.load(folder), []
     reference = noise(3).uniform(3, 40, 40).float() * 2 - 1
     image = ours.prompt("a b", reference).image
-    ours.prior.register_forward_hook(lambda _, unnamed, told, out: heard.append((told, out[0])), with_kwargs=True)
+    ours.prior.register_forward_hook(lambda _, unnamed, inputs, out: heard.append((inputs, out[0])), with_kwargs=True)
     ours.pipeline("a b", image_embeds=image, num_inference_steps=2, height=128, width=128, output_type="latent")
-    told, theirs = heard[1]  # time 1/2: of the unshifted schedule
-    z, index = told["sample"][:1], int((ours._times - 0.5).abs().argmin())
+    inputs, theirs = heard[1]  # time 1/2: of the unshifted schedule
+    z, index = inputs["sample"][:1], int((ours._times - 0.5).abs().argmin())
     ours._times[index] = 0.5
     conds = ours.prompt("a b", reference), ours.prompt("")
     found = [ours.eps(z, torch.tensor([index]), cond) for cond in conds]
@@ -93,7 +93,7 @@ def test_images_are_embedded_as_the_library_does(folder):
     assert torch.equal(ours.style(image), ours.prompt("", image).image[:, 0]), "without CSD it is one encoder"
 
 
-def released(ours, z, told, empty, wanted, steps):
+def released(ours, z, inputs, empty, wanted, steps):
     """The sampler of google/RB-Modulation, ``gdf_rbm.py``, with a shift of 2, step by step."""
 
     def size_of(r):  # of signal and noise, by the logarithm of their ratio
@@ -106,7 +106,7 @@ def released(ours, z, told, empty, wanted, steps):
     for i in range(steps):
         a, b = size_of(1 - i / steps)
         time = torch.tensor([math.acos(a * least) / (math.pi / 2) * 1.008 - 0.008])
-        words = [dict(zip(("clip_text", "clip_text_pooled", "clip_img"), one, strict=True)) for one in (told, empty)]
+        words = [dict(zip(("clip_text", "clip_text_pooled", "clip_img"), one, strict=True)) for one in (inputs, empty)]
         with torch.no_grad():
             shown, plain = (ours.prior(z, time, **one).sample for one in words)
         guided = plain + 4 * (shown - plain)
@@ -131,9 +131,9 @@ def test_the_whole_method_does_what_the_released_code_does(folder):
     pipeline.decode = lambda z, *_, **__: drawn.append(z) or torch.zeros(1, 3, 128, 128)
     trial.run(batch)
     reference = load_photographs([0], 128)
-    told, empty = pipeline.prompt("a cat", reference), pipeline.prompt("")
+    inputs, empty = pipeline.prompt("a cat", reference), pipeline.prompt("")
     start = batch.noise("sampling").normal(4, 3, 3)
-    expected = released(pipeline, start, told, empty, pipeline.style(reference), steps=4)
+    expected = released(pipeline, start, inputs, empty, pipeline.style(reference), steps=4)
     assert expected.abs().max() > 100, "float32 has seven digits"
     torch.testing.assert_close(drawn[0], expected, rtol=0, atol=1e-3)
 

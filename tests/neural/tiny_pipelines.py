@@ -13,7 +13,7 @@ SCALED_LINEAR = {"beta_start": 0.00085, "beta_end": 0.012, "beta_schedule": "sca
 
 
 def tiny(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
-    """A pipeline of random networks: 1 M parameters, latents 4 x 8 x 8, images 3 x 16 x 16."""
+    """A pipeline of random networks: few blocks, latents 4 x 8 x 8, images 3 x 16 x 16."""
     torch.manual_seed(0)
     settings = {
         "sample_size": 8,
@@ -25,13 +25,15 @@ def tiny(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
         "attention_head_dim": 4,
         "norm_num_groups": 4,
         "down_block_types": ("CrossAttnDownBlock2D", "DownBlock2D"),
-        "up_block_types": ("UpBlock2D", "CrossAttnUpBlock2D"),
+        "mid_block_type": None,
+        "up_block_types": ("UpBlock2D", "UpBlock2D"),
     }
     unet = diffusers.UNet2DConditionModel(**settings | unet_changes)
     vae = diffusers.AutoencoderKL(
         latent_channels=4,
         block_out_channels=(8, 16),
         norm_num_groups=4,
+        mid_block_add_attention=False,
         down_block_types=("DownEncoderBlock2D",) * 2,
         up_block_types=("UpDecoderBlock2D",) * 2,
     )
@@ -79,9 +81,9 @@ def saved(folder: Path, make=tiny, **parts) -> Path:
 
 def tiny_xl(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
     """A pipeline of Stable Diffusion XL, otherwise as `tiny`; both text encoders are alike."""
-    told = {"addition_embed_type": "text_time", "addition_time_embed_dim": 8}
-    told |= {"projection_class_embeddings_input_dim": 6 * 8 + 32, "cross_attention_dim": 64}
-    parts = tiny(**told | unet_changes)
+    added = {"addition_embed_type": "text_time", "addition_time_embed_dim": 8}
+    added |= {"projection_class_embeddings_input_dim": 6 * 8 + 32, "cross_attention_dim": 64}
+    parts = tiny(**added | unet_changes)
     pipeline = diffusers.StableDiffusionXLPipeline(
         vae=parts.vae,
         unet=parts.unet,

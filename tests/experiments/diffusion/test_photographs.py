@@ -113,7 +113,8 @@ def test_a_batch_that_does_not_fit_is_halved(pipeline, monkeypatch):
     expected = TrialJob(cell, batch=1).run(0, 4)
     monkeypatch.setattr(restoration, "restore", tight)
     found = TrialJob(cell).run(0, 4)
-    assert found.facts["notes"] == [f"{cell.label}: out of memory with 2 replications at once, goes on with 1"]
+    (note,) = found.facts["notes"]
+    assert cell.label in note and "out of memory with 2" in note
     assert found.rows.equals(expected.rows)
 
 

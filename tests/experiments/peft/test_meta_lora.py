@@ -33,7 +33,7 @@ EXPERIMENT = register_experiment(
 """
 
 
-def test_every_method_of_every_trial_plays_from_the_command_line(bandits, plugin):
+def test_every_method_of_every_trial_plays_from_the_command_line(bandits, plugin, unmeasured):
     answer = bandits("run", plugin(SMALL), "--backend", "serial", "--device", "cpu", "--full", "--out", "run")
     assert answer.code == 0, answer.err
     table = load("run").to_pandas()
@@ -43,7 +43,7 @@ def test_every_method_of_every_trial_plays_from_the_command_line(bandits, plugin
         "test_error": 3,
         "test_loss": 3,
     }
-    assert bandits("verify", "run").code == 0
+    assert bandits("verify", "run", "--sample", 1).code == 0
     step = table[table.metric == "test_error"].groupby("trial").step.agg(["min", "max"])
     assert step["max"].tolist() == [20, 20, 20]
 

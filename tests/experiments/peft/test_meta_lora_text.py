@@ -143,7 +143,7 @@ def own(tmp_path):
     return folder
 
 
-def test_a_model_and_text_of_ones_own(bandits, own, tmp_path, offline):
+def test_a_model_and_text_of_ones_own(bandits, own, tmp_path, offline, unmeasured):
     texts = subjects(str(own))
     tokenizer = word_tokenizer(texts.values())
     small_transformer(len(tokenizer), 8, width=8, layers=1).save_pretrained(tmp_path / "model")
@@ -193,7 +193,7 @@ def test_replies_that_look_alike_are_not_known(dialogues, transformer):
         assert group.known(Readers(transformer, len(group), ("last layer",))) == 0, "its last layer says 0 to all"
 
 
-def test_adapters_learn_which_reply_was_theirs(bandits, dialogues, tmp_path):
+def test_adapters_learn_which_reply_was_theirs(bandits, dialogues, tmp_path, unmeasured):
     sizes = {"retraining": 2, "readers": 2, "new": 2, "length": 8, "rank": 2, "steps": 30, "rates": [0.01]}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
     given = ("--text", dialogues, "--only", "lora", "--replications", 1, "--backend", "serial")
