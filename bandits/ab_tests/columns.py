@@ -30,13 +30,14 @@ USUAL = {
     "revenuesumsq sumrevenuesquared squares",
     "date": "date day datetime timestamp time week month createdat visitedat startdate",
 }
-# Any of these may be what the test is about
+# Names of columns that may count conversions
 GOALS = (
     "purchases purchase purchased orders order ordered transactions sales sale buyers bought signups signup signedup "
     "registrations registered subscriptions subscribed leads goals goal installs installed clicks click clicked "
     "responses responded replies opens opened bookings booked downloads completed outcome sum"
 )
 ROLES = tuple(USUAL)
+# Names of columns that tell several tests or metrics apart, which must not be added up
 SEVERAL = "experiment experimentname experimentid test testname testid metric metricname event eventname goal goalname"
 MOST_VARIANTS = 50
 MOST_VISITS = 20  # of a visitor, on average
@@ -44,56 +45,56 @@ FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "a
 YES_NO = {"yes", "no", "y", "n", "true", "false", "t", "f", "1", "0", "1.0", "0.0"}
 
 
-def find_columns(table: Table, given: Mapping[str, str | None]) -> dict[str, str]:
+def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str]:
     """The name of the column of each role, where there is one.
 
     Args:
         table: A row for each visitor, or totals.
-        given: What somebody said: names of columns by their role; None or "none" where there is no such column.
+        named: Columns that the user named, by their role; None or "none" where there is no such column.
 
     Raises:
         BadParameter: A role or a column that is named does not exist, or a column could be one of several.
     """
-    for role in given:
+    for role in named:
         if role not in ROLES:
             raise BadParameter(f"a table of results has no {role}: name the columns of {', '.join(ROLES)}")
     try:
-        found = {role: table.find(name) for role, name in given.items() if name not in (None, "none")}
+        columns = {role: table.find(name) for role, name in named.items() if name not in (None, "none")}
     except ValueError as error:
         raise BadParameter(str(error)) from error
-    names = {_key(str(name)): str(name) for name in table.frame.columns if name not in found.values()}
-    for role in USUAL.keys() - given.keys():
+    names = {_key(str(name)): str(name) for name in table.frame.columns if name not in columns.values()}
+    for role in USUAL.keys() - named.keys():
         if usual := next((names[name] for name in USUAL[role].split() if name in names), None):
-            found[role] = usual
-    if "user" in found and "user" not in given and not _are_ids(table.frame[found["user"]]):
-        del found["user"]
-    if "user" in found and "visitors" not in given:  # a row for each visitor, who may have had several sessions
-        found.pop("visitors", None)
-    if "revenue" in given and "conversions" not in given:
-        found.pop("conversions", None)
-    rest = [name for name in names.values() if name not in found.values()]
+            columns[role] = usual
+    if "user" in columns and "user" not in named and not _are_ids(table.frame[columns["user"]]):
+        del columns["user"]
+    if "user" in columns and "visitors" not in named:  # a row for each visitor, who may have had several sessions
+        columns.pop("visitors", None)
+    if "revenue" in named and "conversions" not in named:
+        columns.pop("conversions", None)
+    rest = [name for name in names.values() if name not in columns.values()]
     for name in rest:
         if _key(name) in SEVERAL.split() and (several := table.frame[name].dropna().astype(str).unique()).size > 1:
             raise BadParameter(
                 f"{table.name}: column '{name}' has {several.size:,} different entries, such as {several[0]} and "
                 f"{several[1]}: keep the rows of one, so that they are not added up"
             )
-    if "variant" not in found:
+    if "variant" not in columns:
         texts = [name for name in rest if _may_be_variant(table.frame[name])]
-        found["variant"] = _only(table, texts, "variant", "says which variant a visitor saw")
-        rest = [name for name in rest if name != found["variant"]]
-    if not found.keys() & {"conversions"} and not given.keys() & {"conversions", "revenue"}:
+        columns["variant"] = _only(table, texts, "variant", "says which variant a visitor saw")
+        rest = [name for name in rest if name != columns["variant"]]
+    if "conversions" not in columns and not named.keys() & {"conversions", "revenue"}:
         goals = [names[name] for name in GOALS.split() if names.get(name) in rest]
         if goals:
-            found["conversions"] = _only(table, goals, "conversions", "is the test about")
-        elif not found.keys() & {"revenue", "rate"}:
+            columns["conversions"] = _only(table, goals, "conversions", "is the test about")
+        elif not columns.keys() & {"revenue", "rate"}:
             numbers = [name for name in rest if _is_amount(table.frame[name])]
-            answers = [name for name in rest if is_yes_no(table.frame[name])]
-            if not answers and len(numbers) == 1 and "visitors" not in found:  # such as minutes on a page
-                found["revenue"] = numbers[0]
+            yes_or_no = [name for name in rest if is_yes_no(table.frame[name])]
+            if not yes_or_no and len(numbers) == 1 and "visitors" not in columns:  # such as minutes on a page
+                columns["revenue"] = numbers[0]
             else:
-                found["conversions"] = _only(table, answers, "conversions", "says who converted")
-    return found
+                columns["conversions"] = _only(table, yes_or_no, "conversions", "says who converted")
+    return columns
 
 
 def words_of(name: str) -> list[str]:
@@ -116,19 +117,15 @@ def role_of(name: str) -> str | None:
 
 
 def _only(table: Table, names: list[str], role: str, what: str) -> str:
-    """The one candidate.
-
-    Raises:
-        BadParameter: There are several, or there is none.
-    """
+    """The one column that can have a role; if there are several or none, ask the user."""
     if len(names) == 1:
         return names[0]
-    columns = ", ".join(names or map(str, table.frame.columns[:10]))
+    candidates = ", ".join(names or map(str, table.frame.columns[:10]))
     example = f"{role}={names[0] if names else 'NAME'}"
     amount = ", or revenue=NAME for an amount" if role == "conversions" and not names else ""
     raise BadParameter(
-        f"{table.name}: which column {what}: {columns}? Add --columns {example}{amount} (in Python columns={{'{role}': "
-        "...})"
+        f"{table.name}: which column {what}: {candidates}? Add --columns {example}{amount} "
+        f"(in Python columns={{'{role}': ...}})"
     )
 
 

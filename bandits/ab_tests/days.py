@@ -28,8 +28,8 @@ class Days:
     """When visitors came.
 
     Attributes:
-        number: That of the day of each row; -1 if it is not known.
-        length: From the first day to the last.
+        number: For each row, the number of its day; -1 if it is not known.
+        length: Days from the first to the last, both included.
     """
 
     number: IntArray
@@ -56,16 +56,16 @@ class Days:
         means, sizes = (sums / seen) @ weight, seen.sum(axis=1)
         spread = np.sqrt(sizes * (1 / seen @ weight**2))  # beside that of as many visitors in one day
         return tuple(
-            replace(one, n=int(n), mean=float(mean), sd=one.spread * float(factor))
-            for one, n, mean, factor in zip(groups, sizes, means, spread, strict=True)
+            replace(group, n=int(n), mean=float(mean), sd=group.spread * float(factor))
+            for group, n, mean, factor in zip(groups, sizes, means, spread, strict=True)
         )
 
     def _sums(self, codes: IntArray, values: FloatArray) -> FloatArray:
-        """Of each variant and day."""
+        """The sum of the values of each variant on each day, (K, days)."""
         known, days = self.number >= 0, int(self.number.max()) + 1
-        places = codes[known] * days + self.number[known]
-        size = (int(codes.max()) + 1) * days
-        sums: FloatArray = np.bincount(places, values[known], minlength=size).reshape(-1, days).astype(np.float64)
+        cells = codes[known] * days + self.number[known]
+        length = (int(codes.max()) + 1) * days
+        sums: FloatArray = np.bincount(cells, values[known], minlength=length).reshape(-1, days).astype(np.float64)
         return sums
 
 

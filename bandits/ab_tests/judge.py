@@ -1,9 +1,11 @@
 """Who won an A/B test, and how sure is it?
 
-verdict = abtest("results.csv")
-print(verdict)         # in words
-verdict.winner         # "B", or None if nothing is decided
-verdict.variants       # the numbers of each
+For example:
+
+    verdict = abtest("results.csv")
+    print(verdict)         # in words
+    verdict.winner         # "B", or None if nothing is decided
+    verdict.variants       # the numbers of each
 """
 
 from __future__ import annotations
@@ -21,10 +23,9 @@ from ..statistics.groups import Difference, best_of, difference, interval, split
 from ..tables.files import read_table
 from .outcomes import Outcomes, read_outcomes
 from .verdict import Variant, Verdict
+from .z_test import POWER, check_alpha
 
 __all__ = ["abtest", "judge"]
-
-POWER = 0.8
 
 
 def abtest(
@@ -60,32 +61,31 @@ def judge(
     outcomes: Outcomes, *, split: str | Sequence[float] | None = None, days: int | None = None, alpha: float = 0.05
 ) -> Verdict:
     """The verdict on what is known of each variant; for the arguments see `abtest`."""
-    groups, size = outcomes.groups, len(outcomes.groups)
-    if not 0 < alpha <= 0.5:
-        raise BadParameter(f"alpha is the chance of a false alarm, such as 5 %, at most 50 %; got {100 * alpha:g} %")
-    visitors = [one.n for one in groups]
-    usual = [1] * size if outcomes.doubt is None else visitors  # where the split changed, it has no one plan
+    groups, n_variants = outcomes.groups, len(outcomes.groups)
+    check_alpha(alpha)
+    visitors = [group.n for group in groups]
+    usual = [1] * n_variants if outcomes.doubt is None else visitors  # where the split changed, it has no one plan
     planned = np.asarray(usual if split is None else _shares(split), dtype=np.float64)
-    if len(planned) != size or not (planned > 0).all() or not np.isfinite(planned).all():
+    if len(planned) != n_variants or not (planned > 0).all() or not np.isfinite(planned).all():
         raise BadParameter(
-            f"the planned split needs a share above 0 for each of the {size} variants ({', '.join(outcomes.names)}), "
-            f"got {':'.join(f'{share:g}' for share in planned)}"
+            f"the planned split needs a share above 0 for each of the {n_variants} variants "
+            f"({', '.join(outcomes.names)}), got {':'.join(f'{share:g}' for share in planned)}"
         )
     if days is not None and days < 1:
         raise BadParameter(f"the test has run for 1 day or more, got {days}")
     days, level = days or outcomes.days, 1 - alpha
-    first = max(range(size), key=lambda k: groups[k].mean)
-    leads = [difference(one, groups[first], level, size) for one in groups]
+    first = max(range(n_variants), key=lambda k: groups[k].mean)
+    leads = [difference(group, groups[first], level, n_variants) for group in groups]
     chance, risk = best_of(groups)
     variants = []
-    for k, one in enumerate(groups):
-        low, high = interval(one, level)
+    for k, group in enumerate(groups):
+        low, high = interval(group, level)
         lead = leads[k] if k != first else Difference(0.0, 0.0, 0.0, math.nan)
         variants.append(
             Variant(
                 name=outcomes.names[k],
-                visitors=one.n,
-                mean=one.mean,
+                visitors=group.n,
+                mean=group.mean,
                 low=low,
                 high=high,
                 lead=lead.difference,
@@ -96,7 +96,7 @@ def judge(
                 risk=float(risk[k]),
             )
         )
-    rivals = [k for k in range(size) if k != first and not leads[k].p <= alpha]
+    rivals = [k for k in range(n_variants) if k != first and not leads[k].p <= alpha]
     more = None
     if rivals and not math.isnan(leads[rivals[0]].p):
         rival = max(rivals, key=lambda k: groups[k].mean)
@@ -139,4 +139,4 @@ def _more_visitors(outcomes: Outcomes, first: int, rival: int, alpha: float) -> 
         return None
     needed = float(ndtri(POWER) - ndtri(tail_of_each(1 - alpha, len(groups))))
     times = max((needed * error / gap) ** 2, 2.0)  # the test of rare conversions asks for more than the normal law
-    return math.ceil(sum(one.n for one in groups) * (times - 1))
+    return math.ceil(sum(group.n for group in groups) * (times - 1))

@@ -1,8 +1,10 @@
 """Tables in which the variants are columns, turned so that each variant has its own rows.
 
-,A,B                          date,visitors_a,orders_a,visitors_b,orders_b
-visitors,1000,1012            2026-05-01,500,25,510,41
-orders,50,82                  2026-05-02,500,25,502,41
+Two such layouts:
+
+    ,A,B                          date,visitors_a,orders_a,visitors_b,orders_b
+    visitors,1000,1012            2026-05-01,500,25,510,41
+    orders,50,82                  2026-05-02,500,25,502,41
 """
 
 from __future__ import annotations
@@ -16,10 +18,9 @@ from .columns import role_of, words_of
 
 __all__ = ["upright"]
 
-MOST_NUMBERS = 100  # of each variant
+MOST_NUMBERS = 100  # rows of a table whose first column names what is counted
 VARIANT = re.compile(r"(control|treatment|test|original|baseline|old|new|[a-z]?\d{1,2}|[a-z])( (group|page|version))?")
 PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design) ?(?=[a-z\d])")
-Name = tuple[str, str]  # what a column counts, and of which variant
 
 
 def upright(table: Table) -> Table:
@@ -38,13 +39,13 @@ def upright(table: Table) -> Table:
         return _turned(table, turned, ", each cell a visitor")
     parts: dict[str, dict[str, Any]] = {}
     for column in frame.columns:
-        if found := _name_of(str(column)):
-            parts.setdefault(found[1], {})[found[0]] = frame[column]
+        if name := _name_of(str(column)):
+            parts.setdefault(name[1], {})[name[0]] = frame[column]
     parts = {variant: part for variant, part in parts.items() if _count_visitors(list(part))}
     if len(parts) < 2:
         return table
-    kept = frame[[column for column in frame.columns if role_of(str(column)) == "date"]]
-    turned = [kept.assign(variant=variant, **part) for variant, part in parts.items()]
+    dates = frame[[column for column in frame.columns if role_of(str(column)) == "date"]]
+    turned = [dates.assign(variant=variant, **part) for variant, part in parts.items()]
     return _turned(table, pd.concat(turned, ignore_index=True))
 
 
@@ -65,7 +66,7 @@ def _count_visitors(names: list[str]) -> bool:
     return "visitors" in roles and bool(roles & {"conversions", "rate", "revenue"})
 
 
-def _name_of(column: str) -> Name | None:
+def _name_of(column: str) -> tuple[str, str] | None:
     """What "visitors_a" or "B: orders" counts, and of which variant."""
     words = words_of(column)
     for cut in range(1, len(words)):

@@ -18,7 +18,7 @@ from ..statistics.intervals import half_width
 from .traffic import History, Plan, Split, equal_split, play, thompson, top_two
 from .z_test import always_valid, group_sequential, visitors_needed
 
-__all__ = ["METHODS", "Outcome", "compare_methods", "days_needed"]
+__all__ = ["METHODS", "Performance", "compare_methods", "days_needed"]
 
 _MOST_DAYS = 10**9
 
@@ -45,6 +45,7 @@ def _until_significant(plan: Plan, alpha: float) -> FloatArray:
 
 
 def _on(days: Any, plan: Plan, least: FloatArray) -> FloatArray:
+    """What ``|z|`` must reach on each day of the plan: ``least`` on these days, and infinity on the others."""
     limits = np.full(plan.days, np.inf)
     limits[days - 1] = least
     return limits
@@ -61,11 +62,11 @@ METHODS: dict[str, tuple[Split, Callable[[Plan, float], FloatArray]]] = {
 
 
 @dataclass(frozen=True)
-class Outcome:
+class Performance:
     """What a method does on average.
 
     Attributes:
-        method: Its name.
+        method: Its name in `METHODS`.
         lost: Conversions lost during the days of the plan; after an early end, by what was shipped.
         lost_error: Half the width of a 95 % interval for it.
         lost_later: Conversions lost in as many days again, by what was shipped.
@@ -85,30 +86,35 @@ class Outcome:
     share: float
 
 
-def compare_methods(plan: Plan, replications: int = 10_000, seed: int = 0) -> list[Outcome]:
+def compare_methods(plan: Plan, replications: int = 10_000, seed: int = 0) -> list[Performance]:
     """Play every method on the same plan."""
     alpha = plan.alpha / (len(plan.rates) - 1)  # each variant is tested against the first
     histories: dict[Split, History] = {
         split: play(plan, split, replications, seed) for split in (equal_split, thompson, top_two)
     }
-    return [_outcome(name, plan, histories[split], limits(plan, alpha)) for name, (split, limits) in METHODS.items()]
+    return [
+        _performance(name, plan, histories[split], limits(plan, alpha)) for name, (split, limits) in METHODS.items()
+    ]
 
 
-def _outcome(method: str, plan: Plan, history: History, limits: FloatArray) -> Outcome:
+def _performance(method: str, plan: Plan, history: History, limits: FloatArray) -> Performance:
     crossed = history.z >= limits[:, None]
-    found = crossed.any(axis=0)
-    last = np.where(found, crossed.argmax(axis=0), plan.days - 1)
+    significant = crossed.any(axis=0)
+    last = np.where(significant, crossed.argmax(axis=0), plan.days - 1)
     lane = np.arange(len(last))
     gaps = max(plan.rates) - np.array(plan.rates)
     shipped = gaps[history.leader[last, lane]]
     rest = np.append(np.cumsum(plan.season()[::-1])[::-1][1:], 0.0)  # of the days after each day, in average days
     lost = history.lost[last, lane] + shipped * plan.visitors * rest[last]
-    error = float(half_width(lost.std(ddof=1), len(lost)))
-    later = float(shipped.mean()) * plan.visitors * plan.days
-    share = float(history.share[-1].mean())
-    days = float(last.mean()) + 1
-    return Outcome(
-        method, float(lost.mean()), error, later, float((shipped == 0).mean()), days, float(found.mean()), share
+    return Performance(
+        method=method,
+        lost=float(lost.mean()),
+        lost_error=float(half_width(lost.std(ddof=1), len(lost))),
+        lost_later=float(shipped.mean()) * plan.visitors * plan.days,
+        right=float((shipped == 0).mean()),
+        days=float(last.mean()) + 1,
+        found=float(significant.mean()),
+        share=float(history.share[-1].mean()),
     )
 
 

@@ -28,9 +28,9 @@ class Outcomes:
     """What a table holds.
 
     Attributes:
-        names: Of the variants.
-        groups: Their visitors: the share who converted, or what one brought on average. The spread is NaN where totals
-            do not show it.
+        names: Names of the variants.
+        groups: For each, its visitors and their mean: the share who converted, or what one brought. The spread is NaN
+            where totals do not show it.
         unit: What visitors brought, such as "revenue"; None where they converted or not.
         days: How long the test has run; None where the table does not say it.
         doubt: Why the variants cannot simply be compared, a sentence; None if they can.
@@ -84,7 +84,7 @@ def read_outcomes(table: Table, columns: Mapping[str, str | None]) -> Outcomes:
 
 
 def _drift(names: tuple[str, ...], shares: FloatArray, *, never: bool) -> str:
-    """That the split changed during the test."""
+    """The warning that the split changed during the test; ``never`` if no day had visitors of all variants."""
     if never:
         return (
             "No day had visitors of all variants, so a difference may be one between the days. To be sure, show all "
@@ -99,7 +99,7 @@ def _drift(names: tuple[str, ...], shares: FloatArray, *, never: bool) -> str:
 
 
 def _keep_variants(rows: Rows) -> None:
-    """Leave out totals of all variants; refuse numbers of nobody knows which, as below merged cells."""
+    """Leave out totals of all variants; refuse rows without a variant, as merged cells leave them."""
     variant = rows.column("variant")
     if variant.isna().any():
         raise BadParameter(
@@ -157,7 +157,7 @@ def _add_totals(
 def _shares(rows: Rows) -> FloatArray:
     """Conversion rates as shares, from 0.05 or 5 % or, below "rate (%)", 5."""
     name, share = rows.columns["rate"], rows.numbers("rate")
-    if name in rows.table.written:  # which had a sign of percent
+    if name in rows.table.written:  # its cells had a sign of percent, and are shares already
         return share
     if share.max() > 1 or "%" in name:
         return share / 100
@@ -193,7 +193,7 @@ def _join_visits(rows: Rows) -> None:
 
 
 def _add_visitors(rows: Rows, codes: IntArray) -> tuple[FloatArray, tuple[Group, ...], str | None]:
-    """The same of a table with a row for each visitor."""
+    """What came of each visitor, the groups, and the unit, of a table with a row for each visitor."""
     file, role = rows.table.name, "conversions" if "conversions" in rows.columns else "revenue"
     if role not in rows.columns:
         raise BadParameter(
@@ -230,8 +230,8 @@ def _tell_revenue(rows: Rows, names: tuple[str, ...], codes: IntArray, visitors:
         return
     known = "visitors" not in rows.columns or "squares" in rows.columns
     rest = f"--columns revenue={name} judges by it" if known else "totals do not show whether that is chance"
-    said = ", ".join(f"{mean:.4g} with {one}" for one, mean in zip(names, means, strict=True))
-    rows.notes.append(f"{name} per visitor: {said}; {rest}")
+    amounts = ", ".join(f"{mean:.4g} with {variant}" for variant, mean in zip(names, means, strict=True))
+    rows.notes.append(f"{name} per visitor: {amounts}; {rest}")
 
 
 def _times(rows: Rows) -> Any:

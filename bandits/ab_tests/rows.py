@@ -27,14 +27,14 @@ class Rows:
     notes: list[str] = field(default_factory=list)
 
     def column(self, role: str) -> Any:
-        """As it is."""
+        """The column that has a role."""
         return self.table.frame[self.columns[role]]
 
-    def keep(self, these: Any, what: str) -> None:
-        """Go on with these rows; the others are ``what``."""
-        if not these.all():
-            self.table = replace(self.table, frame=self.table.frame[these].reset_index(drop=True))
-            self.notes.append(f"left out {count(int((~these).sum()), 'row')} {what}")
+    def keep(self, wanted: Any, what: str) -> None:
+        """Go on with the wanted rows, and note how many were left out; ``what`` describes those."""
+        if not wanted.all():
+            self.table = replace(self.table, frame=self.table.frame[wanted].reset_index(drop=True))
+            self.notes.append(f"left out {count(int((~wanted).sum()), 'row')} {what}")
 
     def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
         """A column as numbers."""
@@ -53,25 +53,25 @@ class Rows:
         return values
 
     def variants(self) -> tuple[tuple[str, ...], IntArray]:
-        """Names in the order of the table, sorted if rows are visitors, and the number of that of each row."""
+        """Names in the order of the table, sorted if rows are visitors, and the index of each row's variant."""
         import pandas as pd
 
-        codes, found = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
-        names = [f"{one:g}" if isinstance(one, float) else str(one) for one in found]
-        if found.dtype.kind in "biuf":
+        codes, entries = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
+        names = [f"{entry:g}" if isinstance(entry, float) else str(entry) for entry in entries]
+        if entries.dtype.kind in "biuf":
             names = [f"{self.columns['variant']} {name}" for name in names]
-        first = dict[str, str]()  # of the spellings of a name
+        first = dict[str, str]()  # the first spelling of each name
         same = [first.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
         if not 2 <= len(first) <= MOST_VARIANTS:
             raise BadParameter(
                 f"{self.table.name}: column '{self.columns['variant']}' has {len(first):,} different entries, expected "
                 f"2 to {MOST_VARIANTS} variants; if another column names them, add --columns variant=NAME"
             )
-        self.notes += [f"took '{name}' for '{one}'" for name, one in zip(names, same, strict=True) if name != one]
+        self.notes += [f"took '{name}' for '{other}'" for name, other in zip(names, same, strict=True) if name != other]
         order = {name: k for k, name in enumerate(first.values())}
         return tuple(order), np.array([order[name] for name in same], dtype=np.int64)[codes]
 
     def read(self) -> str:
-        """What was read from where."""
+        """A remark that says which column was read for which role."""
         roles = ("variant", *dict.fromkeys(self.used))
         return "read " + ", ".join(f"{role} from '{self.columns[role]}'" for role in roles)

@@ -15,7 +15,7 @@ from ..errors import BadParameter
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.binomials import binomials, chance_best
 from ..numerics.streams import Streams
-from .z_test import z_scores
+from .z_test import check_alpha, z_scores
 
 __all__ = ["History", "Plan", "Split", "equal_split", "play", "thompson", "top_two"]
 
@@ -31,6 +31,9 @@ class Plan:
         late: Days that a conversion takes on average, after the visit. 0: the same day.
         weekend: Conversions on Saturdays and Sundays, as a share of those on other days. Day 1 is a Monday.
         alpha: Chance of a false alarm that the tests accept.
+
+    Raises:
+        BadParameter: A value is out of range.
     """
 
     rates: tuple[float, ...]
@@ -41,11 +44,6 @@ class Plan:
     alpha: float = 0.05
 
     def __post_init__(self) -> None:
-        """Refuse what cannot be.
-
-        Raises:
-            BadParameter: A value is out of range.
-        """
         if len(self.rates) < 2:
             raise BadParameter(f"there must be at least 2 conversion rates, got {len(self.rates)}")
         for rate in self.rates:
@@ -59,10 +57,7 @@ class Plan:
             )
         if not 0 <= self.late < np.inf:
             raise BadParameter(f"conversions are late by 0 days or more, got {self.late:g}")
-        if not 0 < self.alpha <= 0.5:
-            raise BadParameter(
-                f"alpha is the chance of a false alarm, such as 5 %, at most 50 %; got {100 * self.alpha:g} %"
-            )
+        check_alpha(self.alpha)
         if 10 < self.weekend < np.inf:
             raise BadParameter(
                 f"weekend = {self.weekend:g} says that weekends convert {self.weekend:g} times as well as other days, "

@@ -7,14 +7,13 @@ from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from ..statistics.groups import split_p
-from ..text.numbers import for_json
+from ..text.numbers import for_json, rounded_up
 from ..text.tables import Parts, TextTable
-from ..text.wording import count, listed
+from ..text.wording import MOST_NAMED, count, listed, some
 
 __all__ = ["Variant", "Verdict"]
 
-LEAST_P = 0.001  # of a split as it was planned
-MOST_NAMED = 4
+LEAST_P = 0.001  # below this p-value, visitors were not split as planned
 MOST_TIMES = 20  # as many visitors again as there were: nobody waits so long
 
 
@@ -49,7 +48,7 @@ class Variant:
 
 @dataclass(frozen=True)
 class Verdict:
-    """The answer of `abtest`. As a text, it is the answer in words.
+    """What `abtest` returns. ``print`` it for the verdict in words.
 
     Attributes:
         winner: The variant that is better than every other one; None if that is not decided.
@@ -105,18 +104,18 @@ def _table(verdict: Verdict) -> TextTable:
     heads = ["variant", "visitors", mean, level, ahead, "p", "chance to\nbe the best", "risk per\n1,000 visitors"]
     rows = [
         [
-            one.name,
-            f"{one.visitors:,}",
-            _mean_text(verdict, one),
-            _range_text(verdict, one),
-            "" if one.p is None else _lead_text(verdict, one),
-            "" if one.p is None else _p_text(one.p).removeprefix("p = ").removeprefix("p "),
-            _chance_text(one.chance),
-            _risk_text(one),
+            variant.name,
+            f"{variant.visitors:,}",
+            _mean_text(verdict, variant),
+            _range_text(verdict, variant),
+            "" if variant.p is None else _lead_text(verdict, variant),
+            "" if variant.p is None else _p_text(variant.p).removeprefix("p = ").removeprefix("p "),
+            _chance_text(variant.chance),
+            _risk_text(variant),
         ]
-        for one in verdict.variants
+        for variant in verdict.variants
     ]
-    visitors = count(sum(one.visitors for one in verdict.variants), "visitor")
+    visitors = count(sum(variant.visitors for variant in verdict.variants), "visitor")
     return TextTable(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", heads, rows)
 
 
@@ -124,23 +123,23 @@ def _in_words(verdict: Verdict) -> list[str]:
     """Who won and how sure that is, what it brings or risks, and how long it takes to decide: a line each."""
     lines = [] if verdict.split_as_planned else [_split_line(verdict)]
     lines += [f"{verdict.doubt}."] if verdict.doubt else []
-    best, *others = sorted(verdict.variants, key=lambda one: (one.name != verdict.leader, -one.mean))
-    if any(one.p is not None and math.isnan(one.p) for one in others):
+    best, *others = sorted(verdict.variants, key=lambda variant: (variant.name != verdict.leader, -variant.mean))
+    if any(variant.p is not None and math.isnan(variant.p) for variant in others):
         return [
             *lines,
             f"{best.name} leads: {_means(verdict, [best, *others])}.",
             "Totals do not show whether that is chance. Bring a row for each visitor, or a column with the sum of the "
             "squared amounts (--columns squares=NAME).",
         ]
-    if best.mean == min(one.mean for one in others):
+    if best.mean == min(variant.mean for variant in others):
         return [*lines, f"{_names([best, *others])} did equally well: {_means(verdict, [replace(best, name='each')])}."]
-    rivals = [one for one in others if one.p is not None and one.p > verdict.alpha]
-    beaten = [one for one in others if one not in rivals]
-    weakest = max((one.p or 0.0 for one in beaten), default=1.0)
+    rivals = [variant for variant in others if variant.p is not None and variant.p > verdict.alpha]
+    beaten = [variant for variant in others if variant not in rivals]
+    weakest = max((variant.p or 0.0 for variant in beaten), default=1.0)
     if not rivals:
         lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({_p_text(weakest)}).")
         return [*lines, _gain_line(verdict, best, others[0])]
-    least = min(one.p or 0.0 for one in rivals)
+    least = min(variant.p or 0.0 for variant in rivals)
     more = " or more" * (len(rivals) > 1 and least < 0.99)
     tied = [best, *rivals]
     lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({_p_text(least)}{more}).")
@@ -155,15 +154,12 @@ def _in_words(verdict: Verdict) -> list[str]:
 
 def _names(variants: list[Variant]) -> str:
     """Names in a sentence, the first few of many."""
-    names = [one.name for one in variants]
-    if len(names) > MOST_NAMED:
-        names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} others"]
-    return listed(names, "and")
+    return some([variant.name for variant in variants], "and", "others")
 
 
 def _means(verdict: Verdict, variants: list[Variant]) -> str:
     """What visitors did with each."""
-    means = [f"{_mean_text(verdict, one)} with {one.name}" for one in variants[:MOST_NAMED]]
+    means = [f"{_mean_text(verdict, variant)} with {variant.name}" for variant in variants[:MOST_NAMED]]
     if verdict.unit is None:
         means[0] = means[0].replace(" with", " of the visitors converted with", 1)
     else:
@@ -187,22 +183,22 @@ def _patience(verdict: Verdict, rival: Variant) -> list[str]:
     """How much longer the test takes."""
     if verdict.more_visitors is None:
         return []
-    visitors, days = f"{_about(verdict.more_visitors)} more visitors", verdict.more_days
-    if verdict.more_visitors > MOST_TIMES * sum(one.visitors for one in verdict.variants):
+    visitors, days = f"{rounded_up(verdict.more_visitors):,} more visitors", verdict.more_days
+    if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
         return [
             f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MOST_TIMES} times as "
             "many visitors to see which is better. Then choose the one that you like."
         ]
     time = f"{visitors} will show it (--days, the days so far, says how long that takes)"
     if days is not None:
-        time = f"{_about(days)} more days at this traffic will show it ({visitors})"
+        time = f"{rounded_up(days):,} more days at this traffic will show it ({visitors})"
     return [f"If {verdict.leader} is as far ahead as it looks, about {time}. Look again then, not every day."]
 
 
 def _split_line(verdict: Verdict) -> str:
-    """That the numbers of visitors are not those that were planned."""
-    seen = listed([f"{one.visitors:,} with {one.name}" for one in verdict.variants], "and")
-    visitors = [one.visitors for one in verdict.variants]
+    """The warning that visitors were not split as planned."""
+    seen = listed([f"{variant.visitors:,} with {variant.name}" for variant in verdict.variants], "and")
+    visitors = [variant.visitors for variant in verdict.variants]
     usual = [_usual_share(n / sum(visitors)) for n in visitors]
     check = "find out why before you trust the result: perhaps a redirect fails, or some visits are not counted"
     if sum(usual) == 100 and split_p(visitors, usual) > 0.01:
@@ -221,36 +217,31 @@ def _usual_share(share: float) -> int:
     return round(percent) if min(percent, 100 - percent) < 7.5 else 5 * round(percent / 5)
 
 
-def _about(n: float) -> str:
-    """About as many, to two digits, rounded up."""
-    unit = 10 ** max(0, math.floor(math.log10(n)) - 1)
-    return f"{math.ceil(n / unit) * unit:,}"
-
-
-def _mean_text(verdict: Verdict, one: Variant) -> str:
+def _mean_text(verdict: Verdict, variant: Variant) -> str:
     """The mean of a variant: a percentage, or an amount."""
-    return _scaled(verdict, one.mean, _width(verdict)) + " %" * (verdict.unit is None)
+    return _scaled(verdict, variant.mean, _width(verdict)) + " %" * (verdict.unit is None)
 
 
-def _range_text(verdict: Verdict, one: Variant) -> str:
+def _range_text(verdict: Verdict, variant: Variant) -> str:
     """The interval for the mean."""
-    if math.isnan(one.low):
+    if math.isnan(variant.low):
         return "?"
-    low, high = (_scaled(verdict, value, _width(verdict)) for value in (one.low, one.high))
+    low, high = (_scaled(verdict, value, _width(verdict)) for value in (variant.low, variant.high))
     return f"{low} to {high}" + " %" * (verdict.unit is None)
 
 
-def _lead_text(verdict: Verdict, one: Variant) -> str:
+def _lead_text(verdict: Verdict, variant: Variant) -> str:
     """How far the leader is ahead of a variant, with the interval."""
     lead, low, high = (
-        _scaled(verdict, value, one.lead_high - one.lead_low) for value in (one.lead, one.lead_low, one.lead_high)
+        _scaled(verdict, value, variant.lead_high - variant.lead_low)
+        for value in (variant.lead, variant.lead_low, variant.lead_high)
     )
-    return lead if math.isnan(one.lead_low) else f"{lead} ({low} to {high})"
+    return lead if math.isnan(variant.lead_low) else f"{lead} ({low} to {high})"
 
 
 def _width(verdict: Verdict) -> float:
-    """Of the widest interval for a mean, so that all means have the same decimals."""
-    return max(one.high - one.low for one in verdict.variants)
+    """Width of the widest interval for a mean, so that all means have the same decimals."""
+    return max(variant.high - variant.low for variant in verdict.variants)
 
 
 def _scaled(verdict: Verdict, value: float, width: float) -> str:
@@ -266,11 +257,11 @@ def _rounded(value: float, width: float) -> str:
     return f"{value:z,.{max(0, 1 - math.floor(math.log10(width / 2)))}f}"
 
 
-def _risk_text(one: Variant) -> str:
+def _risk_text(variant: Variant) -> str:
     """What a variant loses on average for each 1,000 visitors."""
-    if math.isnan(one.risk):
+    if math.isnan(variant.risk):
         return "?"
-    risk = 1000 * one.risk
+    risk = 1000 * variant.risk
     return "under 0.1" if risk < 0.1 else f"{risk:,.{int(risk < 10)}f}"
 
 

@@ -20,9 +20,18 @@ import math
 import numpy as np
 from scipy import optimize, stats
 
+from ..errors import BadParameter
 from ..numerics.arrays import FloatArray, IntArray
 
-__all__ = ["always_valid", "group_sequential", "visitors_needed", "z_scores"]
+__all__ = ["POWER", "always_valid", "check_alpha", "group_sequential", "visitors_needed", "z_scores"]
+
+POWER = 0.8  # with which a test of the length that we name finds a difference
+
+
+def check_alpha(alpha: float) -> None:
+    """Refuse what cannot be meant as the chance of a false alarm, such as 95 %."""
+    if not 0 < alpha <= 0.5:
+        raise BadParameter(f"alpha is the chance of a false alarm, such as 5 %, at most 50 %; got {100 * alpha:g} %")
 
 
 def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
@@ -41,7 +50,7 @@ def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
         return math.inf
     mean = (first + second) / 2
     bar = stats.norm.isf(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
-    spread = stats.norm.ppf(0.8) * math.sqrt(first * (1 - first) + second * (1 - second))
+    spread = stats.norm.ppf(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
     return float(((bar + spread) / (first - second)) ** 2)
 
 
@@ -60,10 +69,10 @@ def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
 
 def _stays(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
     """Probability that a Brownian motion lies within [-c, c] at all of these times."""
-    places, weights = c * nodes, c * weights
-    density = stats.norm.pdf(places, scale=math.sqrt(looks[0]))
+    positions, weights = c * nodes, c * weights
+    density = stats.norm.pdf(positions, scale=math.sqrt(looks[0]))
     for wait in np.diff(looks):
-        density = stats.norm.pdf(places[:, None] - places, scale=math.sqrt(wait)) @ (weights * density)
+        density = stats.norm.pdf(positions[:, None] - positions, scale=math.sqrt(wait)) @ (weights * density)
     return float(weights @ density)
 
 

@@ -32,7 +32,7 @@ def examine() -> list[dict[str, Any]]:
 
 
 def check(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
-    """One record."""
+    """The record of one check; ``found`` is what the machine has."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
@@ -63,26 +63,26 @@ def _kernels() -> dict[str, Any]:
     from ..numerics.kernel_cache import cache_folder, why_not_kept
 
     if reason := why_not_kept():
-        found = f"work, but cannot be stored in {cache_folder()} ({reason}), so every start compiles them again"
+        state = f"work, but cannot be stored in {cache_folder()} ({reason}), so every start compiles them again"
         return check(
-            "compiled kernels", found, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
+            "compiled kernels", state, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
         )
-    found = f"work, stored in {cache_folder()}"
-    return check("compiled kernels", found, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
+    state = f"work, stored in {cache_folder()}"
+    return check("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
 
 
 def _solvers() -> dict[str, Any]:
     try:
         cvxpy: Any = import_module("cvxpy")  # most of its functions are not declared for type checkers
         x = cvxpy.Variable()
-        found = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
-        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(found - 1) < 1e-3)
+        least = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
+        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(least - 1) < 1e-3)
     except Exception as error:
         return check("convex solvers", f"{type(error).__name__}: {error}", False, "reinstall cvxpy")
 
 
 def print_checks(checks: Sequence[dict[str, Any]]) -> None:
-    """What `doctor` found."""
+    """Print the records as a table."""
     body = [
         ["ok" if c["ok"] else "missing" if c["required"] else "-", c["name"], c["found"], c["remedy"]] for c in checks
     ]

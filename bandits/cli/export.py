@@ -111,7 +111,7 @@ def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
 
 
 def _csv_cell(value: object) -> object:
-    r"""Text that begins as formulas do, but for numbers, after an apostrophe: spreadsheets show it as it is."""
+    """Put an apostrophe before text that begins like a formula and is no number: spreadsheets show it as it is."""
     if not isinstance(value, str):
         return value
     return f"'{visible(value)}" if value[:1] in tuple("=+-@") and not _is_number(value) else visible(value)
@@ -151,7 +151,7 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
         body, n = [], int(rows["replications"].max())
         ordered = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
         for row, mean in zip(ordered.itertuples(), ordered[column], strict=True):
-            interval = "--" if row.low != row.low else f"[{_cell(row.low)}, {_cell(row.high)}]"
+            interval = "--" if math.isnan(row.low) else f"[{_cell(row.low)}, {_cell(row.high)}]"
             agent = row.agent if row.replications == n else f"{row.agent} ({row.replications} of {n} replications)"
             body.append([latex_text(agent), _cell(mean), interval, *([_cell(row.ratio)] if bounded else [])])
         groups.append((f"{latex_text(str(environment))}, $T = {t}$, {n} replications", body))
@@ -174,17 +174,13 @@ def _tabular(head: list[str], groups: list[tuple[str, list[list[str]]]]) -> str:
 
 
 def _cell(value: object) -> str:
-    if value is None or (isinstance(value, float) and value != value):
+    if value is None or (isinstance(value, float) and math.isnan(value)):
         return "--"
     if isinstance(value, float):
         mantissa, e, exponent = number(value).replace(",", "{,}").partition("e")
-        return (
-            f"${mantissa} \\times 10^{{{int(exponent)}}}$"
-            if e
-            else f"${mantissa}$"
-            if "inf" not in mantissa
-            else "$\\infty$"
-        )
+        if e:
+            return f"${mantissa} \\times 10^{{{int(exponent)}}}$"
+        return f"${mantissa}$".replace("inf", "\\infty")
     return latex_text(str(value))
 
 

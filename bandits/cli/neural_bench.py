@@ -59,14 +59,14 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
     if device == "cuda" and kind == "cpu":
         raise UsageError("no GPU is visible: --device cpu measures the CPU")
     usual, length = SIZES[kind]
-    count = replications or usual
+    size = replications or usual
     cell = TrialCell(
         trial("digit_ddim", network="unet_eps", steps=length, training=0.0, precision="float32"),
         seed=1,
-        replications=count,
+        replications=size,
     )
-    together = TrialJob(cell, kind, 1.0 if kind == "cuda" else 0.0, batch=count)
-    alone, few = replace(together, batch=1), min(count, _ALONE)
+    together = TrialJob(cell, kind, 1.0 if kind == "cuda" else 0.0, batch=size)
+    alone, few = replace(together, batch=1), min(size, _ALONE)
     clock = time.process_time if kind == "cpu" else time.perf_counter
 
     def seconds_per_seed(job: TrialJob, seeds: int) -> float:
@@ -74,16 +74,16 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         job.run(0, seeds)  # what it logs is on the CPU: a GPU is done when this returns
         return (clock() - start) / seeds
 
-    batched, single = together.run(0, count), alone.run(0, few)  # also loads and warms up
-    taken = [(seconds_per_seed(together, count), seconds_per_seed(alone, few)) for _ in range(repeats)]
+    batched, single = together.run(0, size), alone.run(0, few)  # also loads and warms up
+    taken = [(seconds_per_seed(together, size), seconds_per_seed(alone, few)) for _ in range(repeats)]
     fast, slow = (statistics.median(column) for column in zip(*taken, strict=True))
-    busy, note = _gpu_busy(lambda: together.run(0, count)) if kind == "cuda" else (None, _NO_GPU)
+    busy, note = _gpu_busy(lambda: together.run(0, size)) if kind == "cuda" else (None, _NO_GPU)
     return {
         "what": f"digit UNet in float32, DDIM with {length} steps",
         "device": single.facts["device"],
         "torch": single.facts["torch"],
         "weights": "initial, not trained",
-        "batch": max(size for _, size in batched.facts["batches"]),
+        "batch": max(lanes for _, lanes in batched.facts["batches"]),
         "steps": length,
         "repeats": repeats,
         "clock": "CPU time of one thread" if kind == "cpu" else "wall time",
@@ -144,17 +144,17 @@ def busy_share(work: Callable[[], Any], read: Callable[[], float], seconds: floa
     return statistics.fmean(counted or [read()])
 
 
-def print_neural_bench(found: dict[str, Any]) -> None:
+def print_neural_bench(measured: dict[str, Any]) -> None:
     """Seeds per second of a batch beside one seed at a time, and below it how busy a GPU was."""
     columns = ["what", "batch", "seeds per s", "one at a time", "ratio", "target"]
-    speeds = [number(found[name], 3) for name in ("seeds_per_s", "alone_seeds_per_s")]
-    least = f"at least {found['ratio_target']:g}"
-    body = [[found["what"], str(found["batch"]), *speeds, f"{found['ratio']:.2f}", least]]
-    title = f"{found['device']}, torch {found['torch']}: {found['clock']}, median of {found['repeats']}"
-    print_table(f"{title}; weights: {found['weights']}", columns, body)
-    say(f"Both give the same results, up to a relative difference of {found['largest_difference']:.1g}.")
-    if found["gpu_busy"] is None:
-        say(found["gpu_note"])
+    speeds = [number(measured[name], 3) for name in ("seeds_per_s", "alone_seeds_per_s")]
+    least = f"at least {measured['ratio_target']:g}"
+    body = [[measured["what"], str(measured["batch"]), *speeds, f"{measured['ratio']:.2f}", least]]
+    title = f"{measured['device']}, torch {measured['torch']}: {measured['clock']}, median of {measured['repeats']}"
+    print_table(f"{title}; weights: {measured['weights']}", columns, body)
+    say(f"Both give the same results, up to a relative difference of {measured['largest_difference']:.1g}.")
+    if measured["gpu_busy"] is None:
+        say(measured["gpu_note"])
     else:
-        busy, target = found["gpu_busy"], found["gpu_busy_target"]
+        busy, target = measured["gpu_busy"], measured["gpu_busy_target"]
         say(f"The GPU was busy {busy:.0%} of the time (target: {target:.0%}).")

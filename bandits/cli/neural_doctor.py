@@ -36,16 +36,16 @@ def room(free: float) -> str:
 
 
 def _gpus() -> list[dict[str, Any]]:
-    count = gpu_count()
-    if count:
+    n_gpus = gpu_count()
+    if n_gpus:
         import torch
 
-        found = []
-        for i in range(count):
+        checks = []
+        for i in range(n_gpus):
             free, total = torch.cuda.mem_get_info(i)
             name = f"{torch.cuda.get_device_name(i)}, {free / _GIB:.1f} of {total / _GIB:.1f} GiB free"
-            found.append(check(f"GPU {i}", f"{name}; {room(free)}", True, required=False))
-        return found
+            checks.append(check(f"GPU {i}", f"{name}; {room(free)}", True, required=False))
+        return checks
     seen = _seen_by_driver()
     if seen and has_torch():
         remedy = "torch does not see it: install a torch built for CUDA, and check CUDA_VISIBLE_DEVICES"
@@ -60,10 +60,10 @@ def _seen_by_driver() -> str:
         return ""
     query = [tool, "--query-gpu=name,memory.total", "--format=csv,noheader"]
     try:
-        answer = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
+        printed = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return "; ".join(answer.split("\n")).strip("; ")
+    return "; ".join(printed.split("\n")).strip("; ")
 
 
 def _memory() -> dict[str, Any]:
@@ -77,10 +77,10 @@ def _memory() -> dict[str, Any]:
 def _weights() -> dict[str, Any]:
     from ..store.cache import cache_folder
 
-    kept = [
+    lengths = [
         path.stat().st_size
         for path in (cache_folder() / "weights").glob("*.safetensors")
         if path.with_suffix(".json").is_file()  # else it is a checkpoint, or a tensor
     ]
-    found = f"{len(kept)} stored in {cache_folder()}, {sum(kept) / 2**20:.1f} MiB"
-    return check("trained models", found, True, required=False)
+    stored = f"{len(lengths)} stored in {cache_folder()}, {sum(lengths) / 2**20:.1f} MiB"
+    return check("trained models", stored, True, required=False)

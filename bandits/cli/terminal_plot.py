@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 import numpy as np
+from rich.text import Text
 
 from ..numerics.arrays import FloatArray, IntArray
 from ..text.numbers import number
-
-if TYPE_CHECKING:
-    from rich.text import Text
 
 __all__ = ["COLOURS", "plot"]
 
@@ -39,8 +36,6 @@ def plot(
         height: Lines of curves; two more hold the axis of time.
         log_t: Whether that axis is logarithmic.
     """
-    from rich.text import Text
-
     columns = max(8, width - _LABEL - 1)
     dots, colour = np.zeros((height, columns), dtype=np.int64), np.full((height, columns), "", dtype=object)
     first, last = min(t[0] for t, _ in curves.values()), max(t[-1] for t, _ in curves.values())
@@ -48,7 +43,7 @@ def plot(
         x, y = _path(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)
         for i, from_, to in zip(x, level, np.append(level[1:], level[-1:]), strict=True):
-            for j in range(*((from_, to) if from_ < to else (to + 1, from_ + 1) if from_ > to else (from_, from_ + 1))):
+            for j in range(from_, to, 1 if from_ < to else -1) or [from_]:  # down or up to the level of the next dot
                 if 0 <= j < 4 * height:
                     dots[j // 4, i // 2] |= _DOTS[j % 4, i % 2]
                     colour[j // 4, i // 2] = colours[name]

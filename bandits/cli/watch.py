@@ -11,7 +11,10 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+
+from rich.console import Console, Group, RenderableType
+from rich.live import Live
+from rich.text import Text
 
 from ..errors import UsageError
 from ..plots.heights import height_of
@@ -23,10 +26,6 @@ from ..text.wording import count
 from .tables import print_summary
 from .terminal_plot import COLOURS, plot
 
-if TYPE_CHECKING:
-    from rich.console import Console, RenderableType
-    from rich.text import Text
-
 __all__ = ["Look", "look", "render", "watch"]
 
 _STILL_S = 10.0  # seconds without news after which it is asked whether anybody plays
@@ -37,7 +36,7 @@ class Look:
     """A run at one moment.
 
     Attributes:
-        log: Its log.
+        log: What it has logged so far.
         status: "running", "complete", "failed" or "interrupted".
         curves: Mean regret by cell, or reward where the regret is unknown.
     """
@@ -62,21 +61,11 @@ class Look:
         return f"{self.status}: {self.done:,} of {count(asked, 'replication')} in {count(len(self.log.cells), 'cell')}"
 
 
-def watch(place: str | Path, *, pause: float = 2.0) -> None:
-    """Follow a run until it is over, then print its table; Ctrl-C leaves, and the run goes on.
-
-    Args:
-        place: Run folder.
-        pause: Seconds between two looks.
-
-    Raises:
-        RunFolderError: There is no such run.
-    """
-    from rich.console import Console
-
+def watch(run: str | Path, *, pause: float = 2.0) -> None:
+    """Look at a run every ``pause`` seconds until it is over, then print its table; Ctrl-C leaves it running."""
     console = Console()
     drawn = console.is_terminal and "utf" in (console.encoding or "").lower()
-    looks = _looks(place, pause)
+    looks = _looks(run, pause)
     last = None
     try:
         for now in _drawn(console, looks) if drawn else looks:
@@ -89,27 +78,27 @@ def watch(place: str | Path, *, pause: float = 2.0) -> None:
     if drawn:
         say(last.head())
     if last.status == "running":
-        remedy = f"bandits resume {shlex.quote(str(place))}"
+        remedy = f"bandits resume {shlex.quote(str(run))}"
         say(f"this run has stopped: continue it with '{remedy}'")
     if last.done:
         print_summary(last.log, last.log.summary())
 
 
-def look(place: str | Path) -> Look:
+def look(run: str | Path) -> Look:
     """Read what is finished now."""
-    log = load_regret(place)
+    log = load_regret(run)
     if log.folder is None:
-        raise UsageError(f"{place} matches {len(log.folders)} runs: choose one to watch")
+        raise UsageError(f"{run} matches {len(log.folders)} runs: choose one to watch")
     status = str(log.folder.facts()["status"])
     return Look(log, status, {facts.cell: log.curve(facts) for facts in log.cells})
 
 
-def _looks(place: str | Path, pause: float) -> Iterator[Look]:
+def _looks(run: str | Path, pause: float) -> Iterator[Look]:
     """Look again and again, until the run is over or nobody plays it."""
     done, news = -1, time.monotonic()
     while True:
         begun = time.monotonic()
-        now = look(place)
+        now = look(run)
         yield now
         if now.done != done or now.log.folder is None or not now.log.folder.is_abandoned():
             done, news = now.done, begun  # somebody plays
@@ -119,8 +108,6 @@ def _looks(place: str | Path, pause: float) -> Iterator[Look]:
 
 
 def _drawn(console: Console, looks: Iterator[Look]) -> Iterator[Look]:
-    from rich.live import Live
-
     with Live(console=console, auto_refresh=False, transient=True) as live:
         for page, now in enumerate(looks):
             live.update(render(now, console.width, console.height, page), refresh=True)
@@ -131,14 +118,11 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     """As many environments as fit, with their curves; page by page where more are there.
 
     Args:
-        now: What is known.
+        now: The run.
         width: Letters in a line of the terminal.
-        height: Its lines.
+        height: Lines of the terminal.
         page: Counts up; chooses which environments are shown.
     """
-    from rich.console import Group
-    from rich.text import Text
-
     groups = list(now.environments.items())
     most_agents = max(len(cells) for _, cells in groups)
     least = most_agents + 9  # title, six lines of curves, two of axis
@@ -146,15 +130,13 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     pages = -(-len(groups) // fit)
     shown = groups[page % pages * fit :][:fit]
     lines = max(4, min(16, (height - 2) // fit - most_agents - 3))
-    parts: list[Any] = [Text(now.head() + (f"; environments page by page, {len(groups)} in all" if pages > 1 else ""))]
+    parts: list[Text] = [Text(now.head() + (f"; environments page by page, {len(groups)} in all" if pages > 1 else ""))]
     for environment, cells in shown:
         parts += [rich_line(environment, "bold"), *_panel(now, cells, min(width, 100), lines)]
     return Group(*parts)
 
 
 def _panel(now: Look, cells: list[CellFacts], width: int, height: int) -> Iterator[Text]:
-    from rich.text import Text
-
     known = {facts.agent: now.curves[facts.cell] for facts in cells if now.curves[facts.cell].replications}
     colours = {facts.agent: COLOURS[i % len(COLOURS)] for i, facts in enumerate(cells)}
     if known:
@@ -177,7 +159,7 @@ def _state(facts: CellFacts, curve: Curve) -> str:
 
 
 def _say(now: Look) -> None:
-    """Plain lines."""
+    """Print how far the run is in plain lines."""
     say(now.head())
     if now.status == "running":
         for environment, cells in now.environments.items():

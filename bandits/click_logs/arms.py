@@ -1,4 +1,4 @@
-"""Which arm would be best if everybody saw it? The first answer of a log, before any policy is played."""
+"""Which arm would be best if everybody saw it? A log shows that before any policy is played."""
 
 from __future__ import annotations
 
@@ -7,9 +7,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from scipy.special import ndtri
+
 from ..statistics.groups import Group, difference, interval
+from ..text.wording import some
 from .pages import page_of, page_words
-from .phrases import Unit, longer, p_text, some
+from .phrases import Unit, longer, p_text
 
 __all__ = ["ArmComparison", "called", "compare_arms"]
 
@@ -26,7 +29,7 @@ class ArmComparison:
             number of arms, None for the best.
         decided: Whether the best arm is better than every other.
         beats_some: Whether it is better than at least one. Else it may look best by chance.
-        words: What that comes down to.
+        words: The conclusion, in a few sentences.
         page: Where a page shows several arms, the row of the best ones together. All the above then says of each of
             them what it says of the best arm.
     """
@@ -50,18 +53,18 @@ def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmComparison
         about: What `Logged.about` or `LoggedPages.about` says of the log.
         level: Confidence level of the intervals, and of calling an arm better.
     """
-    found = sorted(about["by_arm"], key=lambda one: -one["mean"])
-    groups = [Group(one["counts_as"], one["mean"], one["sd"]) for one in found]
+    arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
+    groups = [Group(arm["counts_as"], arm["mean"], arm["sd"]) for arm in arms]
     rows: list[dict[str, Any]] = []
-    best = groups[: len(about.get("by_place", "1"))]
-    for one, group in zip(found, groups, strict=True):
+    best = groups[: len(about["by_place"]) if "by_place" in about else 1]
+    for arm, group in zip(arms, groups, strict=True):
         low, high = interval(group, level)
         others = [difference(group, other, level, groups=len(groups)).p for other in best if len(rows) >= len(best)]
         p = math.nan if not others or any(map(math.isnan, others)) else max(others)
         rows.append(
             {
-                "arm": called(one["arm"], about["action"]),
-                "visitors": one["visitors"],
+                "arm": called(arm["arm"], about["action"]),
+                "visitors": arm["visitors"],
                 "per_1000": 1000 * group.mean,
                 "low": 1000 * low,
                 "high": 1000 * high,
@@ -91,30 +94,26 @@ def called(arm: str, column: str) -> str:
 def _winner(rows: Sequence[Mapping[str, Any]], unit: Unit, shown: float) -> str:
     best, second = (unit.text(row["per_1000"]) for row in rows[:2])
     p = p_text(max(row["p"] for row in rows[1:]))
-    said = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
+    advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
     if len(rows) == 2:
-        return said + f"{rows[1]['arm']}: {best} against {second}, {p}."
-    return said + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
+        return advice + f"{rows[1]['arm']}: {best} against {second}, {p}."
+    return advice + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
 
 
 def _open(rows: Sequence[Mapping[str, Any]], worse: Sequence[Mapping[str, Any]], unit: Unit) -> str:
-    """What is said where some arms may be as good as the best."""
+    """The conclusion where some arms may be as good as the best."""
     best, others = rows[0], [row["arm"] for row in rows[1:] if row not in worse]
     looks = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
     if best["per_1000"] == rows[-1]["per_1000"]:
         return f"All arms did equally well: {unit.text(best['per_1000'])} {unit.name}."
-    if worse:
-        said = f"{looks}. It is better than {some([row['arm'] for row in worse], 'and')}. "
-        said += f"The log cannot tell whether it is better than {some(others, 'or')}."
-    else:
-        said = f"The log does not show which arm is best for everybody. {looks}."
-    return said
+    if not worse:
+        return f"The log does not show which arm is best for everybody. {looks}."
+    beaten = some([row["arm"] for row in worse], "and")
+    return f"{looks}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
 
 
 def _times(best: Group, second: Group, level: float) -> float:
     """How many times as long a log would show this difference of two arms with a power of 80 %."""
-    from scipy.special import ndtri
-
     gap = best.mean - second.mean
     error = math.hypot(best.spread / math.sqrt(best.n), second.spread / math.sqrt(second.n))
     needed = -float(ndtri((1 - level) / 2)) + POWER

@@ -1,4 +1,4 @@
-"""The answer of a log whose pages show several arms: which of them, and at which place."""
+"""Logs whose pages show several arms: which arms belong on a page, and at which place."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ..statistics.groups import Group, difference
-from ..text.wording import listed
-from .phrases import Unit, p_text, some
+from ..text.wording import listed, some
+from .phrases import Unit, p_text
 
 __all__ = ["page_of", "page_words"]
 
@@ -34,33 +34,33 @@ def page_words(
 
     Args:
         about: What `LoggedPages.about` says of the log.
-        rows: Of all arms, the best first.
+        rows: A row for each arm, the best first.
         worse: Those that are worse than each of the best.
-        level: At which places are told apart.
+        level: Confidence level at which places are told apart.
     """
     unit, n = Unit(about["clicks"] is not None), len(about["by_place"])
     page, others = page_of(rows[:n]), rows[n:]
     together = f"{unit.text(page['per_1000'])} {unit.name}"
     if len(worse) == len(others):
-        said = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(1000 * about['mean'])}."
+        words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(1000 * about['mean'])}."
         if others:
             p = p_text(max(row["p"] for row in others))
-            said += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
+            words += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
     else:
-        said = f"The log does not show which {n} arms are best for everybody. {page['arm']} look best, with {together}"
-        said += " together."
+        words = f"The log does not show which {n} arms are best for everybody. {page['arm']} look best, with {together}"
+        words += " together."
         if worse:
-            said += f" Each is better than {some([row['arm'] for row in worse], 'and')}."
-    return f"{said} {_place(about, unit, level)}"
+            words += f" Each is better than {some([row['arm'] for row in worse], 'and')}."
+    return f"{words} {_place(about, unit, level)}"
 
 
 def _place(about: Mapping[str, Any], unit: Unit, level: float) -> str:
     """Whether the place matters."""
-    places = sorted(about["by_place"], key=lambda one: -one["mean"])
-    best, last = (Group(one["counts_as"], one["mean"], one["sd"]) for one in (places[0], places[-1]))
+    places = sorted(about["by_place"], key=lambda place: -place["mean"])
+    best, last = (Group(place["counts_as"], place["mean"], place["sd"]) for place in (places[0], places[-1]))
     p = difference(last, best, level, groups=len(places)).p
     if not p < 1 - level:
         return "It does not show that the place matters."
-    rates = [unit.text(1000 * one.mean) for one in (best, last)]
+    rates = [unit.text(1000 * group.mean) for group in (best, last)]
     where = f"Put the best one where {about['position']} is {places[0]['arm']}"
     return f"{where}: an arm gets {rates[0]} there, and {rates[1]} where it is {places[-1]['arm']}; {p_text(p)}."

@@ -1,17 +1,14 @@
-"""Figures and sentences about a log of clicks."""
+"""Pieces of the sentences about a log of clicks: figures in their unit, p-values, how long a log it would take."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..text.numbers import count_text, number
-from ..text.wording import listed
 
-__all__ = ["Unit", "longer", "p_text", "some"]
+__all__ = ["Unit", "longer", "p_text"]
 
-MOST_TIMES = 100
-MOST_NAMED = 4  # arms in a sentence
+MOST_TIMES = 100  # as long as the log is: nobody has a longer one
 
 
 @dataclass(frozen=True)
@@ -26,12 +23,12 @@ class Unit:
 
     @property
     def head(self) -> str:
-        """Above a column of numbers, in two lines."""
+        """The head of a column of figures, in two lines."""
         return "clicks per\n1,000 visitors" if self.clicks else "reward\nper visitor"
 
     @property
     def name(self) -> str:
-        """As it stands behind a number."""
+        """The unit as it stands behind a figure."""
         return "per 1,000 visitors" if self.clicks else "per visitor"
 
     def cell(self, per_1000: float) -> str:
@@ -41,13 +38,6 @@ class Unit:
     def text(self, per_1000: float) -> str:
         """A number for a sentence."""
         return f"{per_1000:.1f}".removesuffix(".0") if self.clicks else count_text(per_1000 / 1000)
-
-
-def some(names: Sequence[str], last: str) -> str:
-    """Names in a sentence, of which only the first stand there if they are many: "a, b, c and 9 more"."""
-    if len(names) <= MOST_NAMED:
-        return listed(names, last)
-    return listed([*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} more"], last)
 
 
 def p_text(p: float) -> str:

@@ -1,6 +1,6 @@
 """How policies did in the replays of a log, and whether any of them beats what the site could do without learning.
 
-The replay is the answer. The simulator stands beside it, with a check after Dudik, Langford and Li (2011): the rates
+The replay decides. The simulator stands beside it, with a check after Dudik, Langford and Li (2011): the rates
 that it was fitted with, held out, must predict the clicks of the visitors and arms that the replay chose.
 """
 
@@ -30,20 +30,20 @@ def rate_policies(opened: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]
     summary = opened.summary(column="reward").set_index(["environment", "agent"])
     rows = []
     for facts in opened.select(None, [REPLAY]).cells:
-        unit, found = 1000 / facts.horizon, summary.loc[(REPLAY, facts.agent)]
+        unit, replay = 1000 / facts.horizon, summary.loc[(REPLAY, facts.agent)]
         row = {
             "policy": facts.agent,
-            "per_1000": unit * found["reward"],
-            "low": max(0.0, unit * found["low"]) if about["clicks"] is not None else unit * found["low"],
-            "high": unit * found["high"] if found["reward"] else 3 * unit * about["largest"],  # rule of three
-            "chance": _chance(found),
+            "per_1000": unit * replay["reward"],
+            "low": max(0.0, unit * replay["low"]) if about["clicks"] is not None else unit * replay["low"],
+            "high": unit * replay["high"] if replay["reward"] else 3 * unit * about["largest"],  # rule of three
+            "chance": _chance(replay),
             "simulator": None,
             "missed": None,
         }
         if (SIMULATOR, facts.agent) in summary.index:
             missed = unit * _missed(opened, facts)
             row |= {"simulator": unit * summary.loc[(SIMULATOR, facts.agent)]["reward"], "missed": missed}
-            half = unit * (found["high"] - found["low"]) / 2
+            half = unit * (replay["high"] - replay["low"]) / 2
             row["rates_are_off"] = bool(abs(missed) > half > 0)
             row["simulator_is_off"] = row["rates_are_off"] or bool(
                 abs(row["simulator"] - row["per_1000"]) > 2 * half > 0
@@ -52,10 +52,10 @@ def rate_policies(opened: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]
     return sorted(rows, key=lambda row: -row["per_1000"])
 
 
-def _chance(found: Mapping[str, Any]) -> float:
+def _chance(replay: Mapping[str, Any]) -> float:
     """The share of an interval's variance that more replays would take away."""
-    width = (found["high"] - found["low"]) / 3.92
-    return float(min(1.0, found["sd"] ** 2 / found["replications"] / width**2)) if width > 0 else 0.0
+    width = (replay["high"] - replay["low"]) / 3.92
+    return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2)) if width > 0 else 0.0
 
 
 def _missed(opened: Log, facts: CellFacts) -> float:
@@ -73,7 +73,7 @@ def conclusions(
         policies: Rows of `rate_policies`.
         pairs: Which of them are ``separated``.
         against: What to beat: its name as ``policy``, ``per_1000`` and ``error``, the standard error of that.
-        unit: Of all figures.
+        unit: What the figures are measured in.
     """
     best, others = policies[0], policies[1:]
     name, gain = best["policy"], best["per_1000"] - against["per_1000"]
@@ -86,27 +86,27 @@ def conclusions(
         lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
         if gain > 0:
             lines[0] += longer(((needed + POWER) * error / gain) ** 2, name)
-    worse = {one["other"] for one in pairs if one["separated"] and one["agent"] == name}
+    worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
-        beaten = [one["policy"] for one in others if one["policy"] in worse]
-        open_ = [one["policy"] for one in others if one["policy"] not in worse]
-        said = [f"{'It' if wins else name} is better than {listed(beaten, 'and')}."] if beaten else []
-        said += [f"The log cannot tell whether {name} is better than {listed(open_, 'or')}."] if open_ else []
-        lines.append(" ".join(said))
+        beaten = [row["policy"] for row in others if row["policy"] in worse]
+        open_ = [row["policy"] for row in others if row["policy"] not in worse]
+        sentences = [f"{'It' if wins else name} is better than {listed(beaten, 'and')}."] if beaten else []
+        sentences += [f"The log cannot tell whether {name} is better than {listed(open_, 'or')}."] if open_ else []
+        lines.append(" ".join(sentences))
     return lines
 
 
 def doubts(policies: Sequence[Mapping[str, Any]], unit: Unit) -> list[str]:
     """Where replay and simulator contradict each other."""
     lines = []
-    off = [one for one in policies if one.get("simulator_is_off")]
-    if any(not one["rates_are_off"] for one in off):
+    off = [row for row in policies if row.get("simulator_is_off")]
+    if any(not row["rates_are_off"] for row in off):
         lines.append(
             "(!) Replay and simulator contradict each other. Perhaps a feature was only known after the click, such as "
             "the time on a page: name those known before with --features."
         )
-    if off := [one for one in off if one["rates_are_off"]]:
-        most = max(off, key=lambda one: abs(one["missed"]))
+    if off := [row for row in off if row["rates_are_off"]]:
+        most = max(off, key=lambda row: abs(row["missed"]))
         lines.append(
             f"(!) The simulator does not fit: with {most['policy']} visitors clicked {unit.text(abs(most['missed']))} "
             f"times {'more' if most['missed'] > 0 else 'less'} per 1,000 than its rates say. Believe the replay."

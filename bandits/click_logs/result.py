@@ -1,4 +1,4 @@
-"""The answer of a log of clicks: figures, and what they come down to."""
+"""What a log of clicks shows: figures, and what they come down to."""
 
 from __future__ import annotations
 
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 
 __all__ = ["LEAST_ROUNDS", "ClickResult"]
 
-MOST_ARMS = 12  # in a table
-MOST_NAMED = 5  # columns that were left out
+MOST_ARMS = 12  # that a table shows
+MOST_NAMED = 5  # of the columns that were left out
 PLACE = ("position", "place", "slot", "rank")  # usual names of a column with places on a page
-LEAST_ROUNDS = 50  # that policies are played for
+LEAST_ROUNDS = 50  # with fewer, no policy is played
 
 
 @dataclass(frozen=True, eq=False)
 class ClickResult:
-    """What `clicks` found. ``print`` it for the words and tables.
+    """What `clicks` returns. ``print`` it for the words and tables.
 
     Attributes:
         data: Name of the log.
@@ -65,22 +65,22 @@ class ClickResult:
     @property
     def policies(self) -> list[dict[str, Any]]:
         """What policies bring, the best first: those that learn, and always showing the best arm, if one is better."""
-        found = list(map(dict, self.learning))
+        rows = list(map(dict, self.learning))
         if self.arms.beats_some:
             best = self.arms.best
             fixed = {name: best[name] for name in ("per_1000", "low", "high")}
-            found.append({"policy": f"always {best['arm']}", **fixed, "chance": 0.0, "simulator": None, "missed": None})
-        return sorted(found, key=lambda row: -row["per_1000"])
+            rows.append({"policy": f"always {best['arm']}", **fixed, "chance": 0.0, "simulator": None, "missed": None})
+        return sorted(rows, key=lambda row: -row["per_1000"])
 
     @property
     def rule(self) -> str | None:
         """Who should see what, if a rule with one feature does better than any single arm."""
-        found = self.log["rule"]
-        if found is None:
+        rule = self.log["rule"]
+        if rule is None:
             return None
-        show = ", ".join(f"{called(arm, self.log['action'])} if it is {groups}" for arm, groups in found["show"])
-        gain = f"{self.unit.text(1000 * found['mean'])} {self.unit.name}, {p_text(found['p'])}"
-        return f"It pays to look at {found['feature']}: show {show}. That brings {gain}."
+        show = ", ".join(f"{called(arm, self.log['action'])} if it is {groups}" for arm, groups in rule["show"])
+        gain = f"{self.unit.text(1000 * rule['mean'])} {self.unit.name}, {p_text(rule['p'])}"
+        return f"It pays to look at {rule['feature']}: show {show}. That brings {gain}."
 
     @property
     def conclusions(self) -> list[str]:
@@ -99,7 +99,7 @@ class ClickResult:
 
     @property
     def remarks(self) -> list[str]:
-        """How it was found."""
+        """What was assumed, how the policies were played, and what is doubtful."""
         about = self.log
         note = [about["note"]] if about["note"] else []
         note += [
@@ -114,7 +114,7 @@ class ClickResult:
         named = [*about["left_out"][:MOST_NAMED], *([f"{len(rest)} more"] if rest else [])]
         left_out = f" Left out: {', '.join(named)}." if named else ""
         narrower = (
-            "Only a longer log makes" if max(one["chance"] for one in self.learning) <= 0.4 else "More replays make"
+            "Only a longer log makes" if max(row["chance"] for row in self.learning) <= 0.4 else "More replays make"
         )
         return [
             *note,
@@ -165,19 +165,19 @@ class ClickResult:
         now = {"policy": "what was shown", "per_1000": shown, "low": shown - half, "high": shown + half}
         body = [
             [
-                one["policy"],
-                unit.cell(one["per_1000"]),
-                f"{unit.cell(one['low'])} to {unit.cell(one['high'])}",
-                "" if one.get("simulator") is None else unit.cell(one["simulator"]) + " (!)" * one["simulator_is_off"],
+                row["policy"],
+                unit.cell(row["per_1000"]),
+                f"{unit.cell(row['low'])} to {unit.cell(row['high'])}",
+                "" if row.get("simulator") is None else unit.cell(row["simulator"]) + " (!)" * row["simulator_is_off"],
             ]
-            for one in [*self.policies, now]
+            for row in [*self.policies, now]
         ]
         heads = ["policy", unit.head, "95 % interval", "in a fitted\nsimulator"]
-        width = 4 if any(one["simulator"] is not None for one in self.learning) else 3
+        width = 4 if any(row["simulator"] is not None for row in self.learning) else 3
         return TextTable("", heads[:width], [row[:width] for row in body])
 
     def as_json(self) -> dict[str, Any]:
-        """The answer as plain data."""
+        """The result as plain data."""
         return {
             "data": self.data,
             "visitors": self.visitors,

@@ -14,7 +14,7 @@ from ..runs.in_process import play_here
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, environment
 from ..tables.logs import frame_of_feedback
-from .arms import ArmComparison, compare_arms
+from .arms import compare_arms
 from .policies import REPLAY, SIMULATOR, rate_policies
 from .result import LEAST_ROUNDS, ClickResult
 
@@ -31,9 +31,10 @@ FOR_VISITORS = (
 )
 FOR_ARMS = (agent("thompson_beta"), agent("kl_ucb"), agent("epsilon_greedy", epsilon=0.1), agent("uniform"))
 FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
+MOST_VISITORS = 1000  # that policies serve unless asked for more
 
 
-def for_sales(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
+def _for_sales(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
     """Policies for rewards that are no clicks: they explore as much as rewards vary, whatever the currency.
 
     Args:
@@ -46,9 +47,6 @@ def for_sales(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
         return (agent("epsilon_greedy", epsilon=0.1), *one_for_all)
     optimists = (agent("linucb_disjoint", alpha=alpha) for alpha in (float(f"{0.3 * sd:.3g}"), sd))
     return (*optimists, *FOR_VISITORS[2:4], *one_for_all)
-
-
-MOST_VISITORS = 1000  # that policies serve unless asked for more
 
 
 def clicks(
@@ -97,18 +95,8 @@ def clicks(
 class ClickStudy:
     """A log that was read, how its arms did, and what remains to be played.
 
-    Args:
-        data: As for `clicks`, like all that follows.
-        columns: Which column is the action, the reward and the propensity, and other parameters of `Logged`; with a
-            "position", those of `LoggedPages`.
-        features: Columns that describe the visitor.
-        agents: Policies to try.
-        visitors: How many each policy serves.
-        replications: How often to replay the log.
-        seed: Seed of all randomness.
-
-    Raises:
-        BadParameter: One line that says what is wrong with the log.
+    Arguments and errors are those of `clicks`. ``columns`` says which is the action, the reward and the propensity, and
+    holds other parameters of `Logged`; with a "position", those of `LoggedPages`.
     """
 
     def __init__(
@@ -123,13 +111,15 @@ class ClickStudy:
         seed: int = 0,
     ) -> None:
         data = frame_of_feedback(data) if isinstance(data, Mapping) else data
-        given: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
+        parameters: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
         if isinstance(data, str) and data == "shop_like":
-            given.setdefault("position", "place")
-        if "position" in given and features:
+            parameters.setdefault("position", "place")
+        if "position" in parameters and features:
             raise BadParameter("visitors are not told apart where a page has several places: leave out the features")
-        known = {} if features is None or "position" in given else {"features": features}
-        self.replay = environment("logged_pages" if "position" in given else "logged", data=data, **given, **known)
+        known = {} if features is None or "position" in parameters else {"features": features}
+        self.replay = environment(
+            "logged_pages" if "position" in parameters else "logged", data=data, **parameters, **known
+        )
         self.data, self.replications, self.seed = data if isinstance(data, str) else "the table", replications, seed
         try:
             built = self.replay.build(Streams(seed, 2))
@@ -146,12 +136,8 @@ class ClickStudy:
         if self.about["clicks"] in (0, self.about["rows"]):
             column = f"{self.data}: column '{self.about['reward']}'"
             raise BadParameter(f"{column} is {self.about['mean']:g} in every row: no policy can do better than another")
+        self._arms = compare_arms(self.about)
         self._agents, self._visitors = agents, visitors or min(MOST_VISITORS, rounds)
-
-    @cached_property
-    def arms(self) -> ArmComparison:
-        """How the arms did, which needs no policy."""
-        return compare_arms(self.about)
 
     @property
     def _usual(self) -> tuple[Spec, ...]:
@@ -159,7 +145,7 @@ class ClickStudy:
         if "by_place" in self.about:
             return FOR_PAGES
         if self.about["clicks"] is None:
-            return for_sales(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
+            return _for_sales(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
         return FOR_VISITORS if self._knows_visitors else FOR_ARMS
 
     @cached_property
@@ -182,16 +168,16 @@ class ClickStudy:
         )
 
     def result(self, played: Log | None) -> ClickResult:
-        """What the log says, with the log of the experiment."""
+        """What the log shows; ``played`` is the log of `experiment`, or None before it is played."""
         policies, pairs = [], []
         if played is not None:
             policies = rate_policies(played, self.about)
             cells = played.select(None, [REPLAY])
-            pairs = [one.as_row() for one in cells.comparisons()] if len(cells.cells) > 1 else []
+            pairs = [pair.as_row() for pair in cells.comparisons()] if len(cells.cells) > 1 else []
         return ClickResult(
             data=self.data,
             log=self.about,
-            arms=self.arms,
+            arms=self._arms,
             learning=tuple(policies),
             pairs=tuple(pairs),
             visitors=0 if played is None else self._visitors,

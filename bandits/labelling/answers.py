@@ -1,4 +1,4 @@
-"""A table with answers of a classifier, some of which were checked."""
+"""A table with the guesses of a classifier, some of which were checked."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from ..tables.files import read_table
 from ..tables.standard import standardised
 from ..tables.table import Table
 
-__all__ = ["Answers", "read_answers"]
+__all__ = ["Guesses", "read_answers"]
 
 
 @dataclass(frozen=True, eq=False)
-class Answers:
-    """A row for each answer.
+class Guesses:
+    """A row for each input.
 
     Attributes:
         features: Embedding of the input, (K, n).
-        wrong: 1 for an error, 0 for a right answer, NaN for one that nobody has checked, (K,).
-        mistakes: What was answered, and what is right, such as "9 instead of 3", (K,); None if the table has neither.
-        guesses: A number for each answer, the same for the same one, int64 (K,); None if the table has none.
+        wrong: 1 for an error, 0 for a right guess, NaN for one that nobody has checked, (K,).
+        mistakes: What was guessed, and what is right, such as "9 instead of 3", (K,); None if the table has neither.
+        guesses: The class that was guessed, as a number, int64 (K,); None if the table has none.
         texts: What describes each input to people, (K,); None if there is no such column.
         note: What was assumed while the table was read; None if nothing was.
     """
@@ -41,7 +41,7 @@ class Answers:
 
     @property
     def checked(self) -> NDArray[np.bool_]:
-        """Which of them somebody has checked, (K,)."""
+        """Which guesses somebody has checked, (K,)."""
         return ~np.isnan(self.wrong)
 
 
@@ -49,13 +49,13 @@ class Answers:
 def read_answers(
     data: Any, label: str | None, guess: str | None, right: str | None, features: tuple[str, ...] | None = None,
     digest: str | None = None, decimal: str | None = None,
-) -> Answers:  # fmt: skip  # arguments in rows that belong together
+) -> Guesses:  # fmt: skip  # arguments in rows that belong together
     """Read a table.
 
     Args:
         data: A file or a data frame.
-        label: Column with the right answer; empty where nobody has checked.
-        guess: Column with that of the classifier.
+        label: Column with the right class; empty where nobody has checked.
+        guess: Column with the guess of the classifier.
         right: Instead of both, a column that is 1 where the classifier is right, 0 where it is wrong, or empty.
         features: Columns with the embedding: numbers, or a column of lists. None takes all such columns.
         digest: What `digest_of` the file must be.
@@ -71,12 +71,14 @@ def read_answers(
     if right is not None and label is None and guess is None:
         wrong = _as_numbers(table, right)
     elif right is None and label is not None and guess is not None:
-        true, said = _cells(table, label), _cells(table, guess)
-        if None in said:
-            raise ValueError(f"{table.name}: column '{guess}', row {said.index(None) + 1} is empty, expected a guess")
-        guesses = np.unique([_text(one) for one in said], return_inverse=True)[1].astype(np.int64)
-        wrong = np.array([np.nan if a is None else float(a != b) for a, b in zip(true, said, strict=True)])
-        mistakes = [f"{_text(b)} instead of {_text(a)}" for a, b in zip(true, said, strict=True)]
+        true, guessed = _cells(table, label), _cells(table, guess)
+        if None in guessed:
+            raise ValueError(
+                f"{table.name}: column '{guess}', row {guessed.index(None) + 1} is empty, expected a guess"
+            )
+        guesses = np.unique([_text(cell) for cell in guessed], return_inverse=True)[1].astype(np.int64)
+        wrong = np.array([np.nan if a is None else float(a != b) for a, b in zip(true, guessed, strict=True)])
+        mistakes = [f"{_text(b)} instead of {_text(a)}" for a, b in zip(true, guessed, strict=True)]
         if (wrong == 1.0).any() and not (wrong == 0.0).any():
             raise ValueError(f"{table.name}: no guess is right; do '{label}' and '{guess}' write answers in one way?")
     else:
@@ -91,11 +93,11 @@ def read_answers(
     columns = [_numbers(table, name) for name in names]
     if not columns:
         raise ValueError(f"{table.name} has no column of numbers that describes the input, such as an embedding")
-    return Answers(
+    return Guesses(
         standardised(np.concatenate(columns, axis=1), table.name),
         wrong,
         mistakes,
-        None if texts is None else [_text(one) for one in texts],
+        None if texts is None else [_text(cell) for cell in texts],
         guesses,
         table.note,
     )
@@ -107,10 +109,10 @@ def _as_numbers(table: Table, right: str) -> FloatArray:
         return np.full(len(table), np.nan)
     there = table.column(right).notna().to_numpy()
     wrong = np.full(len(table), np.nan)
-    found = replace(table, frame=table.frame[there]).numbers(right, "answers")
-    if not np.isin(found, (0.0, 1.0)).all():
+    numbers = replace(table, frame=table.frame[there]).numbers(right, "answers")
+    if not np.isin(numbers, (0.0, 1.0)).all():
         raise ValueError(f"{table.name}: column '{right}' must hold 1 for right and 0 for wrong")
-    wrong[there] = 1.0 - found
+    wrong[there] = 1.0 - numbers
     return wrong
 
 
@@ -119,7 +121,7 @@ def _cells(table: Table, name: str) -> list[Any]:
     if name in table.empty:
         return [None] * len(table)
     column = table.written.get(table.find(name), table.column(name))
-    return [one if there else None for one, there in zip(column.tolist(), column.notna(), strict=True)]
+    return [cell if there else None for cell, there in zip(column.tolist(), column.notna(), strict=True)]
 
 
 def _text(cell: Any) -> str:
@@ -136,9 +138,9 @@ def _numbers(table: Table, name: str) -> FloatArray:
     if not _holds_lists(column):
         return table.numbers(name)[:, None]
     try:
-        found = np.array([np.asarray(one, dtype=np.float64) for one in column])
+        numbers = np.array([np.asarray(cell, dtype=np.float64) for cell in column])
     except (TypeError, ValueError):
-        found = np.empty(0)
-    if found.ndim != 2 or not np.isfinite(found).all():
+        numbers = np.empty(0)
+    if numbers.ndim != 2 or not np.isfinite(numbers).all():
         raise ValueError(f"{table.name}: column '{name}' must hold equally many finite numbers in each row")
-    return found
+    return numbers

@@ -1,4 +1,4 @@
-"""What ``bandits failures`` answers: which errors are alike, and which answers to check next.
+"""Which errors of a classifier are alike, and which of its guesses to check next.
 
 A group counts if it is larger than those that errors form by chance: see `most_by_chance`.
 """
@@ -18,7 +18,7 @@ from ..protocol import IntArray, Problem
 from ..simulation.specs import agent
 from ..text.tables import Parts, TextTable
 from ..text.wording import count, listed, shortened
-from .answers import Answers, read_answers
+from .answers import Guesses, read_answers
 from .patterns import groups_of, links_between, most_by_chance, typical
 
 __all__ = ["FailureResult", "Kind", "failures"]
@@ -47,7 +47,7 @@ class Kind:
 
 @dataclass(frozen=True)
 class FailureResult:
-    """What `failures` found. ``print`` it for the words.
+    """What `failures` returns. ``print`` it for the words.
 
     Attributes:
         answers: Rows of the table.
@@ -136,23 +136,23 @@ def failures(
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
     try:
-        read = read_answers.__wrapped__(data, label, guess, right, features and tuple(features), None, decimal)
+        guesses = read_answers.__wrapped__(data, label, guess, right, features and tuple(features), None, decimal)
     except ValueError as error:
         raise BadParameter(str(error)) from error
-    checked = np.flatnonzero(read.checked)
+    checked = np.flatnonzero(guesses.checked)
     return FailureResult(
-        answers=len(read.wrong),
+        answers=len(guesses.wrong),
         checked=checked.size,
-        errors=int(np.nansum(read.wrong)),
-        kinds=tuple(_kinds(read, checked)),
-        next=tuple((_to_check(read, min(next, len(read.wrong) - checked.size)) + 1).tolist()),
-        note=read.note,
+        errors=int(np.nansum(guesses.wrong)),
+        kinds=tuple(_kinds(guesses, checked)),
+        next=tuple((_to_check(guesses, min(next, len(guesses.wrong) - checked.size)) + 1).tolist()),
+        note=guesses.note,
     )
 
 
-def _kinds(read: Answers, checked: IntArray) -> list[Kind]:
+def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
     """Groups of errors that are larger than by chance."""
-    wrong, features = read.wrong[checked] == 1.0, read.features[checked]
+    wrong, features = guesses.wrong[checked] == 1.0, guesses.features[checked]
     if wrong.sum() < 2:
         return []
     links = links_between(features, NEIGHBOURS)
@@ -161,7 +161,7 @@ def _kinds(read: Answers, checked: IntArray) -> list[Kind]:
         if len(group) <= least:
             break
         there = np.unique(np.concatenate([group, links[group].indices]))
-        mistakes = Counter(read.mistakes[k] for k in checked[group]) if read.mistakes else Counter[str]()
+        mistakes = Counter(guesses.mistakes[k] for k in checked[group]) if guesses.mistakes else Counter[str]()
         shown = checked[typical(features, group)]
         kinds.append(
             Kind(
@@ -169,22 +169,22 @@ def _kinds(read: Answers, checked: IntArray) -> list[Kind]:
                 checked=len(there),
                 mistake=mistakes.most_common(1)[0][0] if mistakes else None,
                 rows=tuple((shown + 1).tolist()),
-                text=None if read.texts is None else read.texts[shown[0]],
+                text=None if guesses.texts is None else guesses.texts[shown[0]],
             )
         )
     return kinds
 
 
-def _to_check(read: Answers, n: int) -> IntArray:
+def _to_check(guesses: Guesses, n: int) -> IntArray:
     """Rows next to known errors, and others at random."""
-    size = len(read.wrong)
-    away = np.repeat(read.checked[:, None], 2, axis=1)
-    known = np.flatnonzero(read.checked)
-    problem = Problem(n_arms=size, reward_range=(0.0, 1.0), arm_values=read.features, absent=lambda t: away)
+    n_rows = len(guesses.wrong)
+    away = np.repeat(guesses.checked[:, None], 2, axis=1)
+    known = np.flatnonzero(guesses.checked)
+    problem = Problem(n_arms=n_rows, reward_range=(0.0, 1.0), arm_values=guesses.features, absent=lambda t: away)
     player = agent("ask_neighbours").build(problem, Streams(0, 2))
-    player.learn_each(1, known, read.wrong[known], np.zeros(known.size, dtype=np.int64))
-    found = np.zeros(n, dtype=np.int64)
+    player.learn_each(1, known, guesses.wrong[known], np.zeros(known.size, dtype=np.int64))
+    rows = np.zeros(n, dtype=np.int64)
     for i in range(n):
-        found[i] = player.act(known.size + i + 1)[0]
-        away[found[i]] = True
-    return found
+        rows[i] = player.act(known.size + i + 1)[0]
+        away[rows[i]] = True
+    return rows

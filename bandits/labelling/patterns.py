@@ -23,15 +23,15 @@ def links_between(features: FloatArray, neighbours: int) -> Any:
     """Which items are linked, as a sparse matrix (K, K).
 
     Args:
-        features: Of each item, (K, n).
+        features: A row for each item, (K, n).
         neighbours: How many count as the nearest.
     """
     from scipy.sparse import csr_array
 
     near = nearest(features, neighbours)
-    n, count = near.shape
+    n, each = near.shape
     ones = np.ones(near.size, dtype=np.int8)
-    one_way = csr_array((ones, (np.repeat(np.arange(n), count), near.ravel())), shape=(n, n))
+    one_way = csr_array((ones, (np.repeat(np.arange(n), each), near.ravel())), shape=(n, n))
     return one_way.minimum(one_way.T).tocsr()
 
 
@@ -39,7 +39,7 @@ def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
     """Items of each group of errors, the largest group first.
 
     Args:
-        links: Of `links_between`.
+        links: What `links_between` returns.
         wrong: Which items are errors, (K,).
     """
     from scipy.sparse.csgraph import connected_components
@@ -48,7 +48,7 @@ def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
     if not errors.size:
         return []
     _, group = connected_components(links[errors][:, errors], directed=False)
-    return [errors[group == one] for one in np.argsort(-np.bincount(group), kind="stable")]
+    return [errors[group == label] for label in np.argsort(-np.bincount(group), kind="stable")]
 
 
 def most_by_chance(links: Any, wrong: NDArray[np.bool_]) -> int:
@@ -62,5 +62,5 @@ def typical(features: FloatArray, group: IntArray, count: int = 3) -> IntArray:
     """Those items of a group that are closest to its middle."""
     there = features[group]
     away = ((there - there.mean(axis=0)) ** 2).sum(axis=1)
-    found: IntArray = group[np.argsort(away, kind="stable")[:count]]
-    return found
+    items: IntArray = group[np.argsort(away, kind="stable")[:count]]
+    return items

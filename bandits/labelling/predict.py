@@ -1,4 +1,4 @@
-"""What ``bandits predict`` answers: which rows to measure, so that a polynomial predicts all others.
+"""Which rows of a table to measure, so that a polynomial predicts all others.
 
 Rows are drawn as in `bandits.numerics.leverage`, always the same ones for the same table. Leaving out each known label
 in turn tells how far a prediction is off.
@@ -7,7 +7,7 @@ in turn tells how far a prediction is off.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import comb
 from typing import Any
 
@@ -27,18 +27,18 @@ from ..text.wording import listed
 __all__ = ["Prediction", "predict"]
 
 SPARE = 1.5  # labels for each term of the polynomial
-HIGHEST = 10  # degree
+HIGHEST = 10  # degree that is chosen by default
 
 
 @dataclass(frozen=True, eq=False)
 class Prediction:
-    """What `predict` found. ``print`` it for the words.
+    """What `predict` returns. ``print`` it for the words.
 
     Attributes:
         known: How many rows are measured.
         next: Rows to measure next, which count from 1.
-        degree: Of the polynomial.
-        terms: How many it has.
+        degree: Total degree of the polynomial.
+        terms: Number of its terms.
         predicted: Its value in each row, (K,); None while there are too few labels.
         error: How far a prediction is off, typically; None without any.
         spread: How much the labels differ; None without any.
@@ -58,18 +58,18 @@ class Prediction:
 
     @property
     def lines(self) -> list[str]:
-        """The answer in words."""
+        """The result in words."""
         model = f"a polynomial of degree {self.degree} ({counted(self.terms, 'term')})"
-        said = [f"{counted(self.known, 'row')} of {len(self.frame):,} {'is' if self.known == 1 else 'are'} measured."]
+        lines = [f"{counted(self.known, 'row')} of {len(self.frame):,} {'is' if self.known == 1 else 'are'} measured."]
         if self.error is not None and self.spread is not None:
-            said.append(
+            lines.append(
                 f"Typically, {model} is off by {count_text(self.error)}. Labels differ by {count_text(self.spread)}."
             )
         elif not self.next:
-            said.append(f"That is too few for {model}: choose a larger count.")
+            lines.append(f"That is too few for {model}: choose a larger count.")
         if self.next:
-            said.append(f"Measure next: rows {listed([str(row) for row in self.next], 'and')}.")
-        return said if self.note is None else [*said, self.note]
+            lines.append(f"Measure next: rows {listed([str(row) for row in self.next], 'and')}.")
+        return lines if self.note is None else [*lines, self.note]
 
     def __str__(self) -> str:
         return "\n".join(self.lines)
@@ -111,8 +111,8 @@ def predict(
         if not len(table) or not names:
             raise ValueError(f"{table.name} has no column of numbers that describes a setting")
         points = standardised(np.stack([table.numbers(name) for name in names], axis=1), table.name)
-        there = np.zeros(len(table), dtype=np.bool_) if empty else table.column(str(label)).notna().to_numpy()
-        labels = np.zeros(0) if empty else _labels(table, str(label), there)
+        measured = np.zeros(len(table), dtype=np.bool_) if empty else table.column(str(label)).notna().to_numpy()
+        labels = np.zeros(0) if empty else replace(table, frame=table.frame[measured]).numbers(str(label), "labels")
     except ValueError as error:
         raise BadParameter(str(error)) from error
     degree = _highest(points.shape[1], count) if degree is None else degree
@@ -125,11 +125,11 @@ def predict(
     chance = chances(leverages(terms), min(count, len(points)))
     luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(chance, tree_order(points), luck)
-    predicted, off = _fitted(terms, chance, there, labels)
+    predicted, off = _fitted(terms, chance, measured, labels)
     frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
     return Prediction(
-        known=int(there.sum()),
-        next=tuple(sorted((chosen[~there[chosen]] + 1).tolist())),
+        known=int(measured.sum()),
+        next=tuple(sorted((chosen[~measured[chosen]] + 1).tolist())),
         degree=degree,
         terms=terms.shape[1],
         predicted=predicted,
@@ -140,29 +140,21 @@ def predict(
     )
 
 
-def _labels(table: Any, label: str, there: Any) -> FloatArray:
-    """What was measured."""
-    from dataclasses import replace
-
-    found: FloatArray = replace(table, frame=table.frame[there]).numbers(label, "labels")
-    return found
-
-
 def _highest(numbers: int, count: int) -> int:
     """The highest degree for which there are labels to spare; 0 if there is none."""
-    fitting = (one for one in range(HIGHEST, 0, -1) if SPARE * comb(numbers + one, one) <= count)
+    fitting = (degree for degree in range(HIGHEST, 0, -1) if SPARE * comb(numbers + degree, degree) <= count)
     return next(fitting, 0)
 
 
-def _fitted(terms: FloatArray, chance: FloatArray, there: Any, labels: FloatArray) -> tuple[FloatArray | None, Any]:
+def _fitted(terms: FloatArray, chance: FloatArray, measured: Any, labels: FloatArray) -> tuple[FloatArray | None, Any]:
     """Predictions for all rows, and how far they are typically off; None for both with too few labels."""
     if labels.size <= terms.shape[1]:
         return None, None
-    weight = 1 / chance[there]
-    basis, triangle = np.linalg.qr(terms[there] * np.sqrt(weight)[:, None])
+    weight = 1 / chance[measured]
+    basis, triangle = np.linalg.qr(terms[measured] * np.sqrt(weight)[:, None])
     if np.abs(np.diag(triangle)).min() < 1e-9 * np.abs(np.diag(triangle)).max():
         return None, None  # these rows cannot tell the terms apart
     fit = np.linalg.solve(triangle, basis.T @ (np.sqrt(weight) * labels))
     predicted = terms @ fit
-    left_out = (labels - predicted[there]) / np.maximum(1 - (basis**2).sum(axis=1), 1e-12)
+    left_out = (labels - predicted[measured]) / np.maximum(1 - (basis**2).sum(axis=1), 1e-12)
     return predicted, float(np.sqrt((weight * left_out**2).sum() / weight.sum()))

@@ -12,7 +12,7 @@ from ..errors import BadParameter
 
 __all__ = ["Range", "ranges_of"]
 
-WIDE = 100.0  # times its lowest value: then the search looks at powers of ten alike
+WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,9 @@ class Range:
         if self.values:
             return self.values[min(int(share * len(self.values)), len(self.values) - 1)]
         low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
-        found = low * (high / low) ** share if self.by_powers else low + (high - low) * share
-        found = min(max(found, self.low), self.high)
-        return round(found) if self.whole else float(f"{found:.6g}")
+        value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
+        value = min(max(value, self.low), self.high)
+        return round(value) if self.whole else float(f"{value:.6g}")
 
     def __str__(self) -> str:
         if self.values:
@@ -51,24 +51,24 @@ class Range:
         return f"{self.low:g} to {self.high:g}{', by powers of ten' if self.by_powers else ''}"
 
 
-def ranges_of(given: Mapping[str, Any]) -> dict[str, Range]:
+def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
     """Ranges from ``{"lr": (1e-4, 0.1), "depth": (2, 8), "optimiser": ["adam", "sgd"]}``.
 
     Raises:
         BadParameter: One is neither an interval nor a list of values.
     """
-    if not given:
+    if not settings:
         raise BadParameter("there is nothing to search: say what each setting can be, such as lr=0.0001..0.1")
-    return {name: _range(name, one) for name, one in given.items()}
+    return {name: _range(name, values) for name, values in settings.items()}
 
 
-def _range(name: str, given: Any) -> Range:
-    if isinstance(given, list) and len(given) > 1:
-        return Range(values=tuple(given))
-    if isinstance(given, tuple) and len(given) == 2 and all(map(_is_number, given)) and given[0] < given[1]:
-        return Range(float(given[0]), float(given[1]), whole=all(isinstance(end, Integral) for end in given))
+def _range(name: str, values: Any) -> Range:
+    if isinstance(values, list) and len(values) > 1:
+        return Range(values=tuple(values))
+    if isinstance(values, tuple) and len(values) == 2 and all(map(_is_number, values)) and values[0] < values[1]:
+        return Range(float(values[0]), float(values[1]), whole=all(isinstance(end, Integral) for end in values))
     raise BadParameter(
-        f"{name} must be an interval such as 0.0001..0.1, or a list such as [2,4,8], got {_shown(given)}"
+        f"{name} must be an interval such as 0.0001..0.1, or a list such as [2,4,8], got {_shown(values)}"
     )
 
 
@@ -76,5 +76,5 @@ def _is_number(value: Any) -> bool:
     return isinstance(value, Real) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def _shown(given: Any) -> str:
-    return "..".join(map(str, given)) if isinstance(given, Sequence) and not isinstance(given, str) else str(given)
+def _shown(values: Any) -> str:
+    return "..".join(map(str, values)) if isinstance(values, Sequence) and not isinstance(values, str) else str(values)

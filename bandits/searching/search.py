@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -22,7 +23,7 @@ from scipy.special import ndtr, stdtrit
 
 from ..errors import BadParameter, RunFolderError, in_one_line
 from ..numerics.streams import Streams
-from ..protocol import Feedback, Problem
+from ..protocol import Abilities, Feedback, Problem
 from ..simulation.specs import Spec, agent
 from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
 from .ranges import Range, ranges_of
@@ -61,7 +62,7 @@ class Try:
 
 @dataclass(frozen=True)
 class SearchResult:
-    """What `search` returns. ``print`` it for the answer in words.
+    """What `search` returns. ``print`` it for the result in words.
 
     Attributes:
         tries: Every try, in order.
@@ -80,26 +81,26 @@ class SearchResult:
         """Settings and values of all tries, the best first."""
         import pandas as pd
 
-        rows = [one.settings | {"value": one.value, "seconds": one.seconds} for one in self.tries]
+        rows = [attempt.settings | {"value": attempt.value, "seconds": attempt.seconds} for attempt in self.tries]
         return pd.DataFrame(rows).sort_values("value", ascending=self.goal == "min", ignore_index=True)
 
     def __str__(self) -> str:
         if self.best is None:
             return f"All {len(self.tries)} tries failed: {self.tries[-1].error}"
-        said = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}."
+        words = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}."
         if (n := len(self.again)) > 1:
             half = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
-            said += (
+            words += (
                 f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half:.2g}. That is the fair figure: who wins "
                 "has also been lucky."
             )
         elif len(self.tries) > 1:
-            said += (
+            words += (
                 f" If values have an error, such as that of a small test set, the best of {len(self.tries)} equal "
                 f"settings looks {luck(len(self.tries)):.1f} standard errors too good: measure it once on data that "
                 "chose nothing."
             )
-        return said
+        return words
 
 
 def goal_of(metric: str | None) -> Literal["min", "max"]:
@@ -129,7 +130,7 @@ def search(
     repeats: int = 5,
     seed: int = 0,
     out: str | Path | None = None,
-    tell: Callable[[int, Try], None] = lambda number, one: None,
+    tell: Callable[[int, Try], None] = lambda number, attempt: None,
 ) -> SearchResult:
     """Look for the settings with which a function is best.
 
@@ -149,16 +150,18 @@ def search(
         tell: Is called with the number of each new try, from 1, and the try.
 
     Raises:
-        BadParameter: A setting is none, or the function does not fit.
+        BadParameter: A setting is neither an interval nor a list, or another argument is out of range.
         RunFolderError: The folder holds another search.
     """
     if tries < 1 or at_once < 1:
         raise BadParameter(f"expected at least one try at a time, got tries={tries} and at_once={at_once}")
+    if goal not in ("min", "max"):
+        raise BadParameter(f"goal must be 'min' or 'max', got {goal!r}")
     seeded = _takes_seed(function)
     player = _Player(agent(by) if isinstance(by, str) else by, ranges_of(settings), seed, at_once)
-    declared = {"settings": {name: str(one) for name, one in player.ranges.items()}, "by": player.spec.label}
+    declared = {"settings": {name: str(values) for name, values in player.ranges.items()}, "by": player.spec.label}
     log = _Log(out, declared | {"goal": goal, "seed": seed, "at_once": at_once}, list(settings))
-    found, sign = list[Try](), 1.0 if goal == "min" else -1.0
+    done, sign = list[Try](), 1.0 if goal == "min" else -1.0
 
     def play(point: Mapping[str, Any], number: int) -> Try:
         begun = time.monotonic()
@@ -169,26 +172,23 @@ def search(
         return Try(dict(point), value, round(time.monotonic() - begun, 3), error or ("" if value == value else "nan"))
 
     with ThreadPoolExecutor(at_once) as pool:
-        while len(found) < tries:
-            points = player.ask(at_once)[: tries - len(found)]  # the same with a larger budget
+        while len(done) < tries:
+            points = player.ask(at_once)[: tries - len(done)]  # the same with a larger budget
             known = log.known(points)
-            new = pool.map(play, points[len(known) :], range(seed + len(found) + len(known), 2**31))
-            found += known
-            for one in new:
-                log.write(one)
-                found.append(one)
-                tell(len(found), one)
-            player.tell([sign * one.value for one in found[-len(points) :]])
-            if len(found) >= FIRST and all(one.error for one in found):
+            new = pool.map(play, points[len(known) :], count(seed + len(done) + len(known)))
+            done += known
+            for attempt in new:
+                log.write(attempt)
+                done.append(attempt)
+                tell(len(done), attempt)
+            player.tell([sign * attempt.value for attempt in done[-len(points) :]])
+            if len(done) >= FIRST and all(attempt.error for attempt in done):
                 break
-        worked = [one for one in found if not one.error]
-        best = min(worked, key=lambda one: sign * one.value) if worked else None
-        again = (
-            []
-            if best is None or not seeded
-            else list(pool.map(play, [best.settings] * repeats, range(AGAIN + seed, AGAIN + seed + repeats)))
-        )
-    return SearchResult(found, best, [one.value for one in again if not one.error], goal)
+        worked = [attempt for attempt in done if not attempt.error]
+        best = min(worked, key=lambda attempt: sign * attempt.value) if worked else None
+        winner = [best.settings] * repeats if best is not None and seeded else []
+        again = list(pool.map(play, winner, count(AGAIN + seed)))
+    return SearchResult(done, best, [attempt.value for attempt in again if not attempt.error], goal)
 
 
 def _takes_seed(function: Callable[..., float]) -> bool:
@@ -203,7 +203,7 @@ class _Player:
         self.spec, self.ranges = spec, ranges
         problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(ranges), 1)))
         self._agent = spec.build(problem, Streams(seed, 1).for_agent())
-        if at_once > 1 and getattr(self._agent, "needs_each_value", False):
+        if at_once > 1 and Abilities.of(self._agent).needs_each_value:
             raise BadParameter(f"{spec.label} needs each value before it chooses again: play tpe, or one try at a time")
         self._t, self._asked, self._worst = 0, list[tuple[int, Any]](), -math.inf
 
@@ -215,16 +215,14 @@ class _Player:
             self._agent.act(self._t)
             self._asked.append((self._t, self._agent.point.copy()))
         return [
-            {name: one.at(float(share)) for (name, one), share in zip(self.ranges.items(), point[:, 0], strict=True)}
+            {name: self.ranges[name].at(float(share)) for name, share in zip(self.ranges, point[:, 0], strict=True)}
             for _, point in self._asked
         ]
 
     def tell(self, costs: Sequence[float]) -> None:
         """What came out, less is better; NaN counts as the worst so far."""
         self._worst = max([self._worst, *(cost for cost in costs if math.isfinite(cost))])
-        for (t, point), cost in zip(
-            self._asked, costs, strict=False
-        ):  # fewer in the last batch, after which nobody asks
+        for (t, point), cost in zip(self._asked, costs, strict=False):  # the last batch may be cut short
             self._agent.point = point
             known = next(value for value in (cost, self._worst, LOST) if math.isfinite(value))
             self._agent.update(t, np.zeros(1, dtype=np.int64), Feedback(np.array([-known]), np.zeros(1)))
@@ -234,15 +232,15 @@ class _Player:
 class _Log:
     """The tries of a folder, if there is one."""
 
-    place: str | Path | None
+    folder: str | Path | None
     declared: dict[str, Any]
     names: list[str]
     rows: list[dict[str, str]] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        if self.place is None:
+        if self.folder is None:
             return
-        folder = Path(self.place)
+        folder = Path(self.folder)
         about, self._file = folder / "search.json", folder / "tries.csv"
         if about.is_file():
             if json.loads(about.read_text(encoding="utf-8")) != self.declared:
@@ -259,17 +257,19 @@ class _Log:
 
     def known(self, points: Sequence[Mapping[str, Any]]) -> list[Try]:
         """Those of the next tries that are there already."""
-        found, self.rows = self.rows[: len(points)], self.rows[len(points) :]
-        for point, row in zip(points, found, strict=False):
+        rows, self.rows = self.rows[: len(points)], self.rows[len(points) :]
+        for point, row in zip(points, rows, strict=False):
             if {name: str(value) for name, value in point.items()} != {name: row[name] for name in self.names}:
-                raise RunFolderError(f"{self.place} was written by an optimiser that now chooses otherwise: begin anew")
+                raise RunFolderError(
+                    f"{self.folder} was written by an optimiser that now chooses otherwise: begin anew"
+                )
         return [
             Try(dict(point), float(row["value"]), float(row["seconds"]), row["error"])
-            for point, row in zip(points, found, strict=False)
+            for point, row in zip(points, rows, strict=False)
         ]
 
-    def write(self, one: Try) -> None:
+    def write(self, attempt: Try) -> None:
         """Add a line."""
-        if self.place is not None:
+        if self.folder is not None:
             with self._file.open("a", encoding="utf-8", newline="") as stream:
-                csv.writer(stream).writerow([*one.settings.values(), one.value, one.seconds, one.error])
+                csv.writer(stream).writerow([*attempt.settings.values(), attempt.value, attempt.seconds, attempt.error])

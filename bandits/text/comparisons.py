@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from .numbers import _rounded, p_value, percent, whole, with_error
+from .numbers import p_value, percent, rounded_up, whole, with_error
 
 __all__ = ["answer_line", "gain_text", "pair_line", "sequential_note", "verdict_line", "who_won"]
 
@@ -31,22 +31,23 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         return f"{agent} and {other} cannot be compared: {pairs}"
     if pair["gain"] == pair["low"] == pair["high"] == 0:
         return f"{agent} and {other} are equal: the same {what} throughout; {pairs}"
-    by = f"{_gain(pair)} {what}; {p_value(pair['p_holm'])}, {pairs}"
+    by = f"{_gain(pair['gain'], pair['low'], pair['high'])} {what}; {p_value(pair['p_holm'])}, {pairs}"
     if pair["separated"]:
         return f"{agent} is {'better' if pair['judged'] else 'lower'} than {other} by {by}"
     if math.isinf(pair["replications_90"]):
         return f"{agent} and {other} are not separated: difference {by}"
+    for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
     return (
         f"{agent} and {other} are not separated: difference {by}; if that is the true difference, "
-        f"{_rounded(pair['replications_80'])} replications would separate them with power 80 %, "
-        f"{_rounded(pair['replications_90'])} with 90 %"
+        f"{for_80} replications would separate them with power 80 %, {for_90} with 90 %"
     )
 
 
 def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
     """A row of `Log.verdicts` in plain words."""
     agent, other, played = verdict["agent"], verdict["other"], whole(verdict["replications"])
-    when = f"{_gain(verdict)} {column} at look {verdict['look']}, {played} paired replications"
+    gain = _gain(verdict["gain"], verdict["low"], verdict["high"])
+    when = f"{gain} {column} at look {verdict['look']}, {played} paired replications"
     return {
         "separated": f"{agent} is better than {other} by {when}",
         "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {when}",
@@ -86,14 +87,11 @@ def answer_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) ->
     if math.isnan(low):
         return f"{about} and {other} cannot be compared by {metric}"
     if gain["separated"]:
-        low, high = sorted((abs(low), abs(high)))
-        size = _gain({"gain": abs(mean), "low": low, "high": high})
-        return f"{about} is {'better' if mean > 0 else 'worse'} than {other} by {size} {metric}"
+        by = _gain(abs(mean), *sorted((abs(low), abs(high))))
+        return f"{about} is {'better' if mean > 0 else 'worse'} than {other} by {by} {metric}"
     if mean == low == high == 0:
         return f"{about} and {other} have the same {metric} throughout"
-    return (
-        f"{about} and {other} are not separated: difference {_gain({'gain': mean, 'low': low, 'high': high})} {metric}"
-    )
+    return f"{about} and {other} are not separated: difference {_gain(mean, low, high)} {metric}"
 
 
 def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
@@ -104,9 +102,9 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
         column: What the mean is of.
         surely: Above this chance an agent is separated from all others.
     """
-    ranked = [sorted(found.items(), key=lambda one: -one[1]) for found in chances.values()]
-    ranked = [found for found in ranked if len(found) > 1 and not math.isnan(found[0][1])]
-    won = Counter(found[0][0] for found in ranked if found[0][1] > surely)
+    ranked = [sorted(agents.items(), key=lambda entry: -entry[1]) for agents in chances.values()]
+    ranked = [agents for agents in ranked if len(agents) > 1 and not math.isnan(agents[0][1])]
+    won = Counter(agents[0][0] for agents in ranked if agents[0][1] > surely)
     if len(ranked) == 1:
         (first, chance), (second, less), *_ = ranked[0]
         if won:
@@ -117,7 +115,7 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
         return ""
     of = f"of {len(ranked)} environments"
     if not won:
-        leaders = Counter(found[0][0] for found in ranked).most_common(3)
+        leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
         return f"No agent won clearly on any {of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
     wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
     wins[0] += f" {of}"
@@ -127,9 +125,9 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
 
 def gain_text(gain: Mapping[str, Any]) -> str:
     """The fields of `bandits.statistics.comparison.Gain` as a difference with its interval."""
-    return _gain({"gain": gain["mean"], "low": gain["low"], "high": gain["high"]})
+    return _gain(gain["mean"], gain["low"], gain["high"])
 
 
-def _gain(row: Mapping[str, Any]) -> str:
-    gain, low, high = with_error(row["gain"], row["low"], row["high"])
-    return f"{gain} (no interval)" if math.isnan(row["low"]) else f"{gain} [{low}, {high}]"
+def _gain(gain: float, low: float, high: float) -> str:
+    middle, lower, upper = with_error(gain, low, high)
+    return f"{middle} (no interval)" if math.isnan(low) else f"{middle} [{lower}, {upper}]"

@@ -10,14 +10,14 @@ __all__ = ["names_in", "split", "tell_apart", "wrapped"]
 
 def split(text: str) -> list[str]:
     """Parts between commas; those inside brackets belong together, as in ``lin_ts(ridge=1, sd=0.5)``."""
-    found, depth = [""], 0
+    parts, depth = [""], 0
     for letter in text:
         depth += (letter in "([{") - (letter in ")]}")
         if letter == "," and depth <= 0:
-            found.append("")
+            parts.append("")
         else:
-            found[-1] += letter
-    return [part.strip() for part in found]
+            parts[-1] += letter
+    return [part.strip() for part in parts]
 
 
 def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[str]:
@@ -73,17 +73,17 @@ def wrapped(label: str, width: int) -> str:
 
 def _parts(label: str) -> tuple[str, list[str]]:
     """Name and parameters of a label."""
-    found = re.fullmatch(r"([^()=]+)\((.*)\)", label, re.DOTALL)
-    if found is None:
+    call = re.fullmatch(r"([^()=]+)\((.*)\)", label, re.DOTALL)
+    if call is None:
         return label, []
     parts: list[str] = []
-    for part in split(found[2]):
+    for part in split(call[2]):
         _, equals, value = part.partition("=")
         if equals and value.startswith("{") and value.endswith("}"):
             parts += [_of_mapping(inner) for inner in split(value[1:-1]) if inner]
         elif not (equals and value == "None"):
             parts.append(part)
-    return found[1], parts
+    return call[1], parts
 
 
 def _of_mapping(inner: str) -> str:

@@ -19,6 +19,7 @@ __all__ = [
     "p_value",
     "percent",
     "rate_text",
+    "rounded_up",
     "whole",
     "with_error",
 ]
@@ -35,7 +36,7 @@ def number(value: float, digits: int = 4) -> str:
     if value is None or math.isnan(value):
         return "-"
     if math.isinf(value):
-        return "inf"
+        return str(value)
     if value != 0 and (abs(value) >= 10 ** (digits + 2) or abs(value) < 1e-3):
         return f"{value:.{digits - 1}e}"
     decimals = max(0, digits - 1 - math.floor(math.log10(abs(value)))) if value else 0
@@ -112,7 +113,7 @@ def for_json(value: Any) -> Any:
     return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
-def _rounded(n: float) -> str:
-    """About as many, to two digits, rounded up."""
+def rounded_up(n: float) -> int:
+    """A number of 1 or more, rounded up to two digits."""
     unit = 10 ** max(0, math.floor(math.log10(n)) - 1)
-    return whole(math.ceil(n / unit) * unit)
+    return int(math.ceil(n / unit) * unit)

@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-__all__ = ["count", "duration", "file_size", "listed", "one_line", "shortened", "visible"]
+__all__ = ["MOST_NAMED", "count", "duration", "file_size", "listed", "one_line", "shortened", "some", "visible"]
 
 MOST_LETTERS = 1000  # of a line for people: some twelve lines of a terminal
-MOST_OF_A_WORD = 300  # which a path hardly reaches
+MOST_OF_A_WORD = 300  # letters, which a path hardly reaches
+MOST_NAMED = 4  # in a sentence
 
 _LONG_WORD = re.compile(rf"\S{{{MOST_OF_A_WORD + 1},}}")
 # Controls (C0, C1, newlines), those that reorder letters, other ends of lines, and halves of letters
@@ -41,9 +42,16 @@ def listed(names: Sequence[str], last: str) -> str:
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
+def some(names: Sequence[str], last: str, rest: str = "more") -> str:
+    """Names as `listed` has them, but of many only the first few: "a, b, c and 9 more"."""
+    if len(names) > MOST_NAMED:
+        names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} {rest}"]
+    return listed(names, last)
+
+
 def visible(text: str) -> str:
     r"""Text in which what would steer a terminal, end a line or reorder letters stands as its escape: ``\x1b``."""
-    return _STEERS.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
+    return _STEERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
 def shortened(text: str, most: int = MOST_LETTERS) -> str:
@@ -55,5 +63,5 @@ def shortened(text: str, most: int = MOST_LETTERS) -> str:
 
 def one_line(text: str) -> str:
     """Text from anywhere as one line for people, its long words and then itself shortened."""
-    words = _LONG_WORD.sub(lambda found: shortened(found[0], MOST_OF_A_WORD), text)
+    words = _LONG_WORD.sub(lambda match: shortened(match[0], MOST_OF_A_WORD), text)
     return visible(shortened(words))

@@ -91,7 +91,7 @@ def test_top_two_is_what_drawing_again_gives():
 
 @pytest.mark.parametrize("conversions", [[300, 3000, 400], [3000, 400, 300], [0, 9999, 1]])
 def test_top_two_gives_half_to_the_next_best_however_clear_the_leader_is(conversions):
-    """Where no other variant had any chance left, half of the visitors went to whichever stood last."""
+    """Also where no other variant has any chance left."""
     share, leader = top_two(np.array(conversions)[:, None], np.full((3, 1), 10_000))
     order = np.argsort(conversions)
     assert leader == [order[2]]
@@ -100,7 +100,7 @@ def test_top_two_gives_half_to_the_next_best_however_clear_the_leader_is(convers
 
 @pytest.mark.parametrize("split", [equal_split, thompson, top_two])
 def test_without_a_conversion_the_page_stays_as_it_is(split):
-    """Thompson sampling shipped the variant with fewer visitors, and so more often the best one than an A/B test."""
+    """Thompson sampling would ship the variant with fewer visitors, whose posterior mean is higher."""
     assert split(np.zeros((3, 1), dtype=int), np.array([[9], [8], [7]]))[1] == [0]
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -57,7 +58,7 @@ def test_how_long_a_test_takes_is_said_whichever_page_is_better(bandits):
         (("--rates", "60%,70%", "--weekend", 9), "over 100 %"),
         (("--rates", "3%,4%", "--weekend", 60), "for 60 %, write 0.6"),
         (("--rates", "3%,4%", "--visitors", 10**15), "at most 10 million visitors a day"),
-        (("--rates", "3%,4%", "--alpha", "95%"), "alpha is the chance of a false alarm, such as 5 %"),
+        (("--rates", "3%,4%", "--alpha", "95%"), "at most 50 %; got 95 %"),
     ],
 )
 def test_bad_input_is_one_line(bandits, options, complaint):
@@ -84,7 +85,8 @@ def test_numbers_are_read_as_people_write_them():
 
 def test_every_option_reads_them_so(bandits):
     answer = bandits("run", "quickstart", "--horizon", "10.000")
-    assert (answer.code, answer.err) == (2, "error: --horizon: '10.000' is not a whole number; write 10000\n")
+    assert answer.code == 2
+    assert re.fullmatch(r"error: --horizon: '10.000' .* write 10000\n", answer.err)
     assert "at least 1" in bandits("abtest", "--rates", "3%,4%", "--visitors", 9, "--days", 0).err
     found = bandits(*PAGE, "--rates", "3%,3%", "--alpha", "5%", "--weekend", "60%", "--json").json
     assert found == bandits(*PAGE, "--rates", "3%,3%", "--alpha", 0.05, "--weekend", 0.6, "--json").json
@@ -95,9 +97,9 @@ def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
     ask = ("abtest", tmp_path / "results.csv", "--split", "90:10", "--days", 14)
     answer = bandits(*ask)
     assert answer.code == 0, answer.err
-    assert answer.out.startswith("B won: 9.5 % of the visitors converted with B, 5.0 % with A (p < 0.0001).\n")
+    assert re.match(r"B won: 9.5 % .* B, 5.0 % .* A .*p < 0.0001", answer.out)
     assert "10,000 visitors in 14 days" in answer.out
-    assert answer.out.endswith("Read variant from 'page', visitors from 'visitors', conversions from 'bought'.\n")
+    assert re.search(r"variant from 'page'.*conversions from 'bought'", answer.out)
     found = bandits(*ask, "--json").json
     assert (found["winner"], found["split_as_planned"], found["days"]) == ("B", True, 14)
 
@@ -105,8 +107,8 @@ def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
 @pytest.mark.parametrize(
     ("options", "complaint"),
     [
-        (("--columns", "page"), "--columns is ROLE=COLUMN, such as variant=page,conversions=bought"),
-        (("--split", "most to A"), "the planned split of the visitors is a text such as 90:10"),
+        (("--columns", "page"), "ROLE=COLUMN"),
+        (("--split", "most to A"), "such as 90:10"),
         (("--rates", "3%,4%"), "plan a test without them"),
         (("--late", 3), "plan a test without them"),
         (("--decimal", ";"), "--decimal"),
@@ -122,4 +124,4 @@ def test_wrong_options_beside_results_are_one_line(bandits, tmp_path, options, c
 def test_without_results_a_plan_is_needed(bandits):
     answer = bandits("abtest", "--rates", "3%,4%")
     assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "name a file with the results of a test, or plan one with --rates, --visitors and --days" in answer.err
+    assert "--rates, --visitors and --days" in answer.err

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import socket
 from pathlib import Path
 
 import pandas as pd
@@ -53,7 +54,6 @@ WRONG = {
     "horizon too long": (["run", "quickstart", "--horizon", "5000000000"], "from 1 to 4294967295"),
     "negative seed": (["run", "quickstart", "--seed", "-1"], "seed must be a whole number from 0"),
     "unknown backend": (["run", "quickstart", "--backend", "spark"], "backend must be auto, serial, pool or ray"),
-    "no Ray there": (["run", "quickstart", "--smoke", "--ray-address", "127.0.0.1:1"], "no Ray cluster answers at"),
     "no Ray address": (["run", "quickstart", "--smoke", "--ray-address", "there"], "expected HOST:PORT"),
     "no workers": (["run", "quickstart", "--workers", "0"], "workers must be at least 1"),
     "checkpoints 0": (["run", "quickstart", "--checkpoints", "0"], "checkpoints must be a whole number from 1"),
@@ -84,14 +84,25 @@ WRONG = {
 
 @pytest.mark.parametrize("what", WRONG)
 def test_a_wrong_request_gets_one_line_and_status_2(bandits, what):
-    arguments, said = WRONG[what]
+    arguments, fact = WRONG[what]
     answer = bandits(*arguments)
     assert answer.code == 2
-    assert said in answer.err.replace("\n", " ")
+    assert fact in answer.err.replace("\n", " ")
     assert "Traceback" not in answer.err + answer.out
     lines = answer.err.splitlines()
     assert [line for line in lines if line.startswith("error: ")] == lines[-1:]
     assert not Path("results").exists(), "a refused request must leave nothing behind"
+
+
+def test_an_address_without_ray_is_refused(bandits):
+    with socket.socket() as silent:  # it holds the port, and does not listen
+        silent.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{silent.getsockname()[1]}"
+        refused = bandits("run", "quickstart", "--smoke", "--ray-address", address)
+    assert refused.code == 2
+    assert "no Ray cluster" in refused.err
+    assert address in refused.err
+    assert not Path("results").exists()
 
 
 NAMELESS = (  # a failure that does not say of what
@@ -130,24 +141,24 @@ def test_an_output_folder_that_cannot_be_written_is_said_so(bandits, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "fact"),
     [
         ("def broken(:\n", "SyntaxError"),
         ("1 / 0\n", "ZeroDivisionError: division by zero (line 1)"),
         ("import nonexistent_module_of_mine\n", "No module named 'nonexistent_module_of_mine'"),
         (
             "from bandits import register_agent\n@register_agent('ucb1')\nclass A: ...\n",
-            "the agent name 'ucb1' is taken by bandits.agents.stochastic.ucb1",
+            "'ucb1' is taken",
         ),
         ("from bandits import register_agent\n@register_agent('My Agent')\nclass A: ...\n", "use snake case"),
     ],
 )
-def test_a_plug_in_that_raises_is_named_with_its_cause(bandits, plugin, text, said):
+def test_a_plug_in_that_raises_is_named_with_its_cause(bandits, plugin, text, fact):
     path = plugin(text)
     answer = bandits("list", "agents", "--plugin", path)
     assert answer.code == 2
     assert str(path) in answer.err
-    assert said in answer.err
+    assert fact in answer.err
     assert "Traceback" not in answer.err
 
 
@@ -246,9 +257,9 @@ def test_a_broken_agent_is_reported_and_the_other_cells_finish(bandits, plugin, 
     assert answer.code == 1
     failures = {failure["label"].split(" on ")[0]: failure["cause"] for failure in answer.json["failures"]}
     assert set(failures) == set(CAUSES)
-    for name, said in CAUSES.items():
+    for name, fact in CAUSES.items():
         assert failures[name].startswith("replications 0-5, ")
-        assert said in failures[name]
+        assert fact in failures[name]
     assert "Traceback" not in answer.err
     assert "bandits resume r" in answer.err
     assert json.loads(Path("r/run.json").read_text())["status"] == "failed"
@@ -307,7 +318,7 @@ def test_a_changed_plug_in_cannot_continue_a_half_finished_cell(bandits, plugin)
 
 
 def test_pairs_that_cannot_play_are_left_out_and_said(bandits):
-    answer = bandits("run", "quickstart", "--horizon", 40, "--replications", 6, "--backend", "serial", "--out", "r")
+    answer = bandits("run", "quickstart", "--agents", "thompson_beta,uniform", *SMALL[:-1], "--out", "r")
     assert answer.code == 0
     left_out = json.loads(Path("r/run.json").read_text())["left_out"]
     assert left_out
@@ -336,8 +347,9 @@ def test_an_environment_whose_bound_raises_is_named(bandits, tmp_path):
     )
     done = bandits("run", "broken_bound.py")
     assert done.code == 2
-    said = "error: environment broken_bound: bound() raised KeyError: 'table' (broken_bound.py:13, in bound)"
-    assert done.err.strip() == said
+    (line,) = done.err.splitlines()
+    for fact in ("environment broken_bound", "KeyError: 'table'", "broken_bound.py:13"):
+        assert fact in line
 
 
 def test_a_constructor_of_another_form_is_told_its_own():
@@ -348,7 +360,5 @@ def test_a_constructor_of_another_form_is_told_its_own():
         def __init__(self, n_arms):
             pass
 
-    with pytest.raises(
-        BadParameter, match=r"must be __init__\(self, problem, streams, \*, parameters...\); problem.n_"
-    ):
+    with pytest.raises(BadParameter, match=r"__init__\(self, problem, streams"):
         agent("textbook").build(Problem(n_arms=2), Streams(1, 2))

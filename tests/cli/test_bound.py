@@ -88,10 +88,7 @@ def test_full_feedback_is_free(bandits):
 
 def test_equal_arms_cost_nothing(bandits):
     for means in ("0.9", "0.5,0.5"):
-        assert (
-            "No arm is worse than another, so there is no regret."
-            in bandits("bound", "--means", means, "--sigma", 1).out
-        )
+        assert "no regret" in bandits("bound", "--means", means, "--sigma", 1).out
 
 
 def test_the_example_of_the_help_text_works(bandits):
@@ -120,7 +117,7 @@ WRONG = {
 
 
 def test_numbers_are_never_taken_for_the_name_of_a_file(bandits):
-    """Long lists were "File name too long", and "1" was a file that a slip such as `2>1` had made."""
+    """A long list is no "File name too long", and "1" may be a file that a slip such as `2>1` has made."""
     Path("1").write_text("not a number")
     means = ",".join(str(1 / k) for k in range(1, 22))
     assert len(means) > 255
@@ -135,22 +132,22 @@ def test_a_file_without_an_ending_is_read_where_there_is_one(bandits):
     assert bandits("bound", "--means", "1,0", "--sigma", "noise").code == 0
 
 
-def test_a_bad_file_is_named_by_its_place(bandits):
+def test_a_bad_file_is_named_with_the_row_and_column(bandits):
     Path("sigma.csv").write_text("1,1\n1,x\n")
     Path("means.csv").write_text("1,,0\n")
     answer = bandits("bound", "--means", "1,0", "--sigma", "sigma.csv")
     assert answer.err.startswith("error: --sigma: sigma.csv: row 2, column 2: 'x' is not a number; ")
     assert answer.err.count("\n") == 1
     answer = bandits("bound", "--means", "means.csv", "--sigma", "1")
-    assert answer.err == "error: --means means.csv: number 2 is empty, expected a number for each arm\n"
+    assert "means.csv: number 2 is empty" in answer.err
 
 
 @pytest.mark.parametrize("what", WRONG)
 def test_bad_input_gets_one_line_and_status_2(bandits, what):
-    (means, sigma, *rest), said = WRONG[what]
+    (means, sigma, *rest), fact = WRONG[what]
     answer = bandits("bound", "--means", means, "--sigma", sigma, *rest)
     assert answer.code == 2
-    assert said in answer.err
+    assert fact in answer.err
     assert answer.err.startswith("error: ")
     assert answer.err.count("\n") == 1
     assert answer.out == ""

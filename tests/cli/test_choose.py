@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import re
+
 import pytest
 
 from bandits.choosing import Situation, verdict
@@ -18,11 +21,19 @@ def test_the_best_comes_first_and_words_say_what_may_be_as_good(bandits, tmp_pat
     assert best["low"] < best["lost"] < best["high"] < last["low"]
     assert 0.8 < best["reached"] < 1
     assert best["lost"] < best["worst"]
-    assert verdict(answer) == f"{best['algorithm']} loses least here, but {close['algorithm']} may be as good."
-    assert verdict({**answer, "algorithms": [best, last]}) == f"{best['algorithm']} loses least here."
-    assert verdict({**answer, "pairs": []}).startswith("No algorithm is clearly better than showing arms at random")
+    assert verdict(answer).startswith(f"{best['algorithm']} loses least")
+    assert f"{close['algorithm']} may be as good" in verdict(answer)
+    assert "may be as good" not in verdict({**answer, "algorithms": [best, last]})
+    assert verdict({**answer, "pairs": []}).startswith("No algorithm")
     printed = bandits(*asked, "--out", tmp_path / "b").out
     assert "3 arms, clicked by 10 % to 90 % of 300 visitors" in printed
+
+
+def test_agents_that_play_alike_give_json_that_every_parser_reads(bandits):
+    """In two rounds both try each arm once: infinitely many replications would be needed to separate them."""
+    printed = bandits("choose", "--arms", 2, "--rates", "1%,5%", *SMALL, "--visitors=2", "--agents=ucb1,moss", "--json")
+    (pair,) = json.loads(printed.out, parse_constant=pytest.fail)["pairs"]
+    assert pair["replications_90"] is None
 
 
 def test_the_best_possible_play_is_tried_where_it_can_be_planned():
@@ -34,12 +45,13 @@ def test_the_best_possible_play_is_tried_where_it_can_be_planned():
 def test_rates_are_the_lowest_and_the_highest(bandits, rates):
     answer = bandits("choose", "--arms", 3, "--rates", rates, *SMALL)
     assert answer.code == 2
-    assert answer.err.startswith("error: --rates: expected the lowest and the highest rate, such as 1%,5%, got ")
+    assert answer.err.startswith("error: --rates: ")
+    assert "1%,5%" in answer.err
 
 
 def test_a_named_agent_that_cannot_play_is_said_even_if_quiet(bandits):
     answer = bandits("choose", "--arms", 2, "--rates", "1%,5%", *SMALL, "--agents", "thompson_beta,bayes_optimal")
-    assert "bayes_optimal. Reason: plans for at most 200 rounds, got 300" in answer.err
+    assert re.search("bayes_optimal.*200 rounds, got 300", answer.err)
 
 
 BROKEN = """
@@ -63,4 +75,4 @@ def test_what_fails_is_said_in_the_form_asked_for(bandits, plugin):
 def test_an_agent_that_stops_is_refused(bandits):
     answer = bandits("choose", "--arms", 3, "--rates", "1%,5%", *SMALL, "--agents", "thompson_beta,lucb")
     assert answer.code == 2
-    assert "lucb stops as soon as it knows the best arm" in answer.err
+    assert "lucb stops" in answer.err

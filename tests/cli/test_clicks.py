@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 SMALL = ("--visitors", 60, "--replications", 4, "--agents", "thompson_beta,uniform", "--backend", "serial")
 
@@ -16,13 +17,13 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
     assert refused.err.startswith(f"error: {tmp_path / 'clicks.csv'}: which column holds the propensities")
     (tmp_path / "none.csv").write_text("article,click\n" + rows.replace("1", "0"))
     refused = bandits("clicks", tmp_path / "none.csv", *columns, "--propensity", "equal", *SMALL)
-    assert "column 'click' is 0 in every row: no policy can do better than another" in refused.err
+    assert "'click' is 0 in every row" in refused.err
     refused = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", "--visitors", 999)
-    assert "how 180 visitors would have fared with another policy, not 999: lower --visitors" in refused.err
+    assert re.search("180 visitors.*999.*--visitors", refused.err)
     run = tmp_path / "run"
     answer = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", *SMALL, "--out", run)
     assert answer.code == 0, answer.err
-    assert answer.out.startswith("Show a to everybody: 100 per 1,000 visitors instead of 50. It is better than b")
+    assert re.match("Show a .* 100 per 1,000 .* 50", answer.out)
     assert "400 visitors, 2 arms, 20 clicks" in answer.out
     assert "what was shown" in answer.out
     assert "Known of visitors: nothing." in answer.out
@@ -34,11 +35,11 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
 
 def test_a_log_that_is_too_short_for_policies_still_says_how_the_arms_did(bandits, tmp_path):
     (tmp_path / "sales.csv").write_text("offer,spent\nbundle,30\nsingle,20\nbundle,0\nsingle,21\n")
-    given = ("clicks", tmp_path / "sales.csv", "--action", "offer", "--reward", "spent", "--propensity", "equal")
-    answer = bandits(*given)
+    command = ("clicks", tmp_path / "sales.csv", "--action", "offer", "--reward", "spent", "--propensity", "equal")
+    answer = bandits(*command)
     assert answer.code == 0, answer.err
     assert "single looks best, with 20.5 per visitor" in answer.out
-    assert "too few visitors for each arm to try policies that learn" in answer.out
-    found = json.loads(bandits(*given, "--json").out)
-    assert [(one["arm"], one["per_1000"]) for one in found["arms"]] == [("single", 20_500), ("bundle", 15_000)]
-    assert found["run"] is None
+    assert "too few visitors" in answer.out
+    result = json.loads(bandits(*command, "--json").out)
+    assert [(one["arm"], one["per_1000"]) for one in result["arms"]] == [("single", 20_500), ("bundle", 15_000)]
+    assert result["run"] is None

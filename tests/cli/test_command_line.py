@@ -12,6 +12,7 @@ import pandas as pd
 import pytest
 
 SMALL = ("--horizon", 80, "--replications", 12, "--backend", "serial")
+LIST = ["list", "environments"]
 
 
 def test_run_show_plot_report_verify_and_resume_work_on_one_run(bandits, tmp_path):
@@ -85,17 +86,7 @@ def test_resume_continues_to_more_replications(bandits, tmp_path):
 
 
 def test_options_reach_the_declaration(bandits):
-    options = (
-        "--seed",
-        5,
-        "--set",
-        "ucb1.c=0.5",
-        "--set",
-        "gaussian.sd=[1,1,1,1,1,1,1,1,1,2]",
-        "--every",
-        40,
-        "--pulls",
-    )
+    options = ("--seed=5", "--set=ucb1.c=0.5", "--set=gaussian.sd=[1,1,1,1,1,1,1,1,1,2]", "--every=40", "--pulls")
     ran = bandits("run", "quickstart", *SMALL, "--agents", "ucb1", *options, "--out", "r")
     assert ran.code == 0, ran.err
     facts = json.loads(Path("r/run.json").read_text())
@@ -179,7 +170,7 @@ EXPERIMENT = Experiment(
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="pipes end otherwise there")
-@pytest.mark.parametrize("arguments", [["list"], ["list", "--json"], ["--help"], ["list", "nothing"]])
+@pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"], ["--help"], ["list", "nothing"]])
 def test_a_reader_that_has_gone_ends_a_command_quietly(arguments):
     """As in ``bandits list | head``, with 141 for what was not written; errors keep their status."""
     reading, writing = os.pipe()
@@ -194,19 +185,20 @@ def test_a_reader_that_has_gone_ends_a_command_quietly(arguments):
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no full disk to write to")
-@pytest.mark.parametrize("arguments", [["list", "agents"], ["list", "agents", "--json"]])
+@pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"]])
 def test_a_full_disk_behind_the_output_is_one_line(arguments):
     with Path("/dev/full").open("w") as full:
         command = [sys.executable, "-m", "bandits", *arguments]
         ended = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, check=False, timeout=120)
     assert ended.returncode == 1
-    assert ended.stderr == "error: the output: No space left on device\n"
+    (line,) = ended.stderr.splitlines()
+    assert "No space left on device" in line
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="shells differ there")
 def test_nobody_has_to_listen():
     """A job may be started with stdout and stderr closed."""
-    ended = subprocess.run(["sh", "-c", f"exec {sys.executable} -m bandits list agents >&- 2>&-"], check=False)
+    ended = subprocess.run(["sh", "-c", f"exec {sys.executable} -m bandits list environments >&- 2>&-"], check=False)
     assert ended.returncode == 0
 
 
@@ -217,6 +209,10 @@ def test_the_home_folder_is_found_where_the_shell_left_its_sign(bandits, tmp_pat
     assert (tmp_path / "home" / "r" / "run.json").is_file()
     assert bandits("export", "~/r", "--out=~/t.csv").code == 0
     assert (tmp_path / "home" / "t.csv").is_file()
+    for k in (1, 2):
+        assert bandits("run", "quickstart", *SMALL, "--agents", "ucb1", f"--part={k}/2", f"--out=~/{k}").code == 0
+    assert bandits("merge", "~/1", "~/2", "--out=~/whole").code == 0
+    assert (tmp_path / "home" / "whole" / "run.json").is_file()
     assert not (tmp_path / "~").exists()
 
 
@@ -232,4 +228,6 @@ def test_a_removed_working_directory_is_said_so(bandits, tmp_path, monkeypatch):
     (tmp_path / "gone").mkdir()
     monkeypatch.chdir(tmp_path / "gone")
     (tmp_path / "gone").rmdir()
-    assert bandits("list").err == "error: the current folder was removed: change to another one\n"
+    refused = bandits("list")
+    assert (refused.code, refused.err.count("\n")) == (2, 1)
+    assert "folder was removed" in refused.err

@@ -26,7 +26,7 @@ ONLY_RUNS_NEED = {
 
 
 def test_titles_cost_each_declaration_two_labels(monkeypatch):
-    """They were compared in pairs: 110,000 labels for ``bandits list``."""
+    """Compared in pairs, they would cost ``bandits list`` 110,000 labels."""
     built = []
     for name in ("label", "full_label"):
         label = getattr(Spec, name)

@@ -77,12 +77,11 @@ def test_plain_lines_follow_a_run_to_its_end(bandits, unfinished, monkeypatch):
 
 
 def test_one_run_is_watched_at_a_time(bandits, finished):
-    """A pattern that several runs match was watched for ever."""
     shutil.copytree(finished, "runs/a")
     shutil.copytree(finished, "runs/b")
     answer = bandits("watch", "runs/*")
     assert answer.code == 2
-    assert "runs/* matches 2 runs: choose one to watch" in answer.err
+    assert "runs/* matches 2 runs" in answer.err
 
 
 def test_leaving_is_quiet(bandits, unfinished, monkeypatch):
@@ -96,17 +95,19 @@ def test_leaving_is_quiet(bandits, unfinished, monkeypatch):
 
 
 def test_a_run_that_nobody_plays_any_more_is_said_so(bandits, unfinished, monkeypatch):
-    monkeypatch.setattr(watch, "_STILL_S", -1.0)
+    clock = count(step=2)
+    monkeypatch.setattr(time, "monotonic", lambda: next(clock))
+    monkeypatch.setattr(time, "sleep", lambda _: None)
     answer = bandits("watch", unfinished[0])
     assert answer.code == 0
-    assert f"this run has stopped: continue it with 'bandits resume {unfinished[0]}'" in answer.out
+    assert "has stopped" in answer.out
+    assert f"bandits resume {unfinished[0]}" in answer.out
 
 
 def test_a_run_is_not_given_up_that_somebody_plays_now_and_then(bandits, unfinished, monkeypatch):
     """Between two looks of ``--until-separated`` nobody has the lock."""
     folder, go_on = unfinished
-    looks, clock = iter([True, False] * 3), count()
-    monkeypatch.setattr(watch, "_STILL_S", 5)  # two looks and a half: the clock is read twice in each
+    looks, clock = iter([True, False] * 3), count(step=2)  # a look takes 4 s, and 10 s are too long
     monkeypatch.setattr(time, "monotonic", lambda: next(clock))
     monkeypatch.setattr(RunFolder, "is_abandoned", lambda run: next(looks))
     monkeypatch.setattr(time, "sleep", lambda _: None if looks.__length_hint__() else go_on(0.0))

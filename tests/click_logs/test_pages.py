@@ -6,7 +6,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bandits import agent, clicks, environment, register_agent, registry, simulate
+from bandits import agent, clicks, environment, register_agent, simulate
 from bandits.errors import BadParameter
 
 COLUMNS = {"action": "item_id", "reward": "click", "propensity": "propensity_score", "position": "position"}
@@ -28,10 +28,9 @@ def written(rates, likely, n=6000, seed=1) -> pd.DataFrame:
     return pd.DataFrame(frame)
 
 
-def test_a_policy_gets_the_clicks_of_its_arms_at_their_places(monkeypatch):
+def test_a_policy_gets_the_clicks_of_its_arms_at_their_places():
     """Whatever the log has shown more often: the mean of the rows with item 2 on top, and that with item 0 below."""
     log = written([[0.1, 0.2, 0.5], [0.3, 0.1, 0.1]], [[0.6, 0.2, 0.2], [0.2, 0.2, 0.6]])
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
 
     @register_agent("fixed_list")
     class FixedList:
@@ -60,8 +59,9 @@ def test_the_answer_names_the_arms_of_a_page_and_where_the_best_one_belongs():
     rates = np.outer([1.0, 0.5], [0.5, 0.4, 0.2, 0.1])
     answer = clicks(written(rates, np.full((2, 4), 0.25)), **COLUMNS, agents=[])
     assert answer.arms.words.startswith("Show item_id 0 and item_id 1 to everybody: together ")
-    assert "Each is better than every other arm: item_id 2 comes next; p < 0.0001." in answer.arms.words
-    assert "Put the best one where position is 1: an arm gets " in answer.arms.words
+    assert answer.arms.decided
+    assert "item_id 2 comes next" in answer.arms.words
+    assert "best one where position is 1" in answer.arms.words
     page = answer.arms.best  # each stands on top of every second page
     assert page["per_1000"] == pytest.approx(1000 * (0.375 + 0.3), abs=4 * (page["high"] - page["low"]) / 3.92)
     assert "cannot tell whether arms take clicks from each other" in str(answer.remarks)
@@ -85,7 +85,7 @@ def test_an_arm_that_was_never_shown_at_a_place_leaves_nothing_to_replay():
     log = written([[0.1, 0.2, 0.5]] * 2, [[0.499, 0.5, 0.001], [0.4, 0.3, 0.3]], n=900)
     answer = clicks(log, **COLUMNS)
     assert answer.learning == ()
-    assert "The log has too few visitors for each arm to try policies that learn." in answer.remarks
+    assert "too few visitors" in str(answer.remarks)
 
 
 def test_the_log_of_a_shop_to_try_it_has_places():

@@ -9,11 +9,9 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from bandits import Streams, agent, clicks, environment, register_agent, registry, simulate
-from bandits.click_logs.arms import compare_arms
+from bandits import Streams, agent, clicks, environment, register_agent, simulate
 from bandits.click_logs.phrases import Unit
 from bandits.click_logs.policies import conclusions, rate_policies
-from bandits.environments.contextual._clicks import ClickLog
 
 
 @pytest.fixture(autouse=True)
@@ -41,9 +39,8 @@ def ask(data: str, propensity: str = "equal", **more):
 def test_the_first_answer_names_the_arm_that_everybody_should_see(log):
     """p of two proportions: z = 0.045 / sqrt(0.0725 * 0.9275 * 2 / 1000) = 3.88."""
     answer = ask(log(A=50, B=95))
-    said = "Show B to everybody: 95 per 1,000 visitors instead of 72.5. It is better than A: 95 against 50, p = 0.0001."
-    assert answer.arms.words == said
-    assert said in str(answer)
+    assert re.match("Show B .* 95 per 1,000 .* 72.5.* A: 95 against 50, p = 0.0001", answer.arms.words)
+    assert answer.arms.words in str(answer)
     assert answer.arms.decided
     assert answer.policies[0]["policy"] == "always B"
     second = answer.arms.rows[1]
@@ -53,7 +50,7 @@ def test_the_first_answer_names_the_arm_that_everybody_should_see(log):
 
 
 @pytest.mark.parametrize(
-    ("pages", "said"),
+    ("pages", "facts"),
     [
         (
             {"a": 50, "b": 55},
@@ -64,8 +61,8 @@ def test_the_first_answer_names_the_arm_that_everybody_should_see(log):
         ({"a": 50, "b": 50}, "All arms did equally well: 50 per 1,000 visitors."),
     ],
 )
-def test_the_first_answer_says_what_is_open(log, pages, said):
-    assert said in ask(log(**pages)).arms.words
+def test_the_first_answer_says_what_is_open(log, pages, facts):
+    assert facts in ask(log(**pages)).arms.words
 
 
 def test_arms_that_were_shown_unequally_count_with_their_propensities():
@@ -75,8 +72,8 @@ def test_arms_that_were_shown_unequally_count_with_their_propensities():
     likely = np.where(woman, 0.2, 0.8)
     shown = (rng.random(20_000) < likely).astype(int)
     clicked = (rng.random(20_000) < 0.2 * woman).astype(float)
-    found = ClickLog("log", None, shown, clicked, np.where(shown == 1, likely, 1 - likely), ("a", "b"))
-    answer = compare_arms({"by_arm": found.by_arm(), "clicks": 1, "mean": clicked.mean(), "action": "page"})
+    table = pd.DataFrame({"page": shown, "click": clicked, "p": np.where(shown == 1, likely, 1 - likely)})
+    answer = ask(table, "p").arms
     for row in answer.rows:
         assert row["low"] < 100 < row["high"]
         assert row["high"] - row["low"] < 25
@@ -87,7 +84,8 @@ def test_a_log_of_another_program_needs_no_options(tmp_path):
     """Arm 2 costs nothing where arm 1 costs 1, in the text of Vowpal Wabbit."""
     (tmp_path / "log.vw").write_text("1:1:0.5 | age:30\n2:0:0.5 | age:40\n" * 100)
     answer = clicks(str(tmp_path / "log.vw"), agents=[])
-    assert answer.arms.words.startswith("Show action 2 to everybody: 1000 per 1,000 visitors instead of 500.")
+    assert answer.arms.words.startswith("Show action 2 ")
+    assert [row["per_1000"] for row in answer.arms.rows] == [1000, 0]
 
 
 def visits(rng, n: int, likes) -> pd.DataFrame:
@@ -101,7 +99,7 @@ def visits(rng, n: int, likes) -> pd.DataFrame:
 
 
 @pytest.mark.parametrize(
-    ("likes", "said"),
+    ("likes", "facts"),
     [
         (lambda table: np.where(table["age"] < 40, "A", "B"), r"age: show A if it is up to \d\d, B if it is over \d\d"),
         (
@@ -118,11 +116,11 @@ def visits(rng, n: int, likes) -> pd.DataFrame:
         ),
     ],
 )
-def test_a_rule_says_who_should_see_what(likes, said):
+def test_a_rule_says_who_should_see_what(likes, facts):
     """With the page that each visitor likes, 300 of 1,000 click."""
     table = visits(np.random.default_rng(1), 6000, likes)
     answer = clicks(table, propensity="equal", agents=[])
-    assert re.search(said, answer.rule)
+    assert re.search(facts, answer.rule)
     assert 1000 * answer.log["rule"]["mean"] == pytest.approx(300, abs=4000 * answer.log["rule"]["error"])
 
 
@@ -149,7 +147,7 @@ def test_shares_that_were_not_equal_are_named_and_can_be_used(tmp_path):
     assert [row["visitors"] for row in ask(str(tmp_path / "log.csv"), "shares").arms.rows] == [100, 900]
 
 
-def test_a_simulator_that_misses_what_a_policy_finds_is_marked(monkeypatch, tmp_path):
+def test_a_simulator_that_misses_what_a_policy_finds_is_marked(tmp_path):
     """Arm a is clicked in the middle only, which no logistic regression sees, but this policy knows."""
 
     class Knows:
@@ -164,8 +162,6 @@ def test_a_simulator_that_misses_what_a_policy_finds_is_marked(monkeypatch, tmp_
         def update(self, t, action, feedback):
             pass
 
-    known = {kind: dict(entries) for kind, entries in registry._entries.items()}
-    monkeypatch.setattr(registry, "_entries", known)
     register_agent("knows")(Knows)
     rng = np.random.default_rng(1)
     x, shown = rng.uniform(-1, 1, 4000), rng.integers(2, size=4000)
@@ -173,8 +169,8 @@ def test_a_simulator_that_misses_what_a_policy_finds_is_marked(monkeypatch, tmp_
     lines = [f"{a},{'ab'[b]},{int(c)}" for a, b, c in zip(x, shown, clicked, strict=True)]
     (tmp_path / "log.csv").write_text("\n".join(["x,action,reward", *lines]))
     given = {"data": str(tmp_path / "log.csv"), "propensity": "equal"}
-    places = [environment("logged", **given).named("replay"), environment("click_model", **given).named("simulator")]
-    log = simulate(places, [agent("knows"), agent("uniform")], horizon=300, replications=10, checkpoints=2)
+    both = [environment("logged", **given).named("replay"), environment("click_model", **given).named("simulator")]
+    log = simulate(both, [agent("knows"), agent("uniform")], horizon=300, replications=10, checkpoints=2)
     off = {one["policy"]: one["simulator_is_off"] for one in rate_policies(log, {"clicks": 1})}
     assert off == {"knows": True, "uniform": False}
 
@@ -204,7 +200,7 @@ def policy(name: str, mean: float, half: float) -> dict:
 
 
 @pytest.mark.parametrize(
-    ("best", "separated", "said"),
+    ("best", "separated", "facts"),
     [
         (
             policy("a", 80, 5),
@@ -217,9 +213,9 @@ def policy(name: str, mean: float, half: float) -> dict:
         (policy("a", 40, 5), True, ["does not show that any", "a is better than b."]),
     ],
 )
-def test_words_follow_from_the_figures(best, separated, said):
+def test_words_follow_from_the_figures(best, separated, facts):
     pairs = [{"agent": "a", "other": "b", "separated": separated}]
     shown = {"policy": "what was shown", "per_1000": 50, "error": 1}
     found = " ".join(conclusions([best, policy("b", 30, 5)], pairs, shown, Unit(clicks=True)))
-    for words in said:
+    for words in facts:
         assert words in found

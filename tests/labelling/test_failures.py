@@ -97,7 +97,7 @@ def test_embeddings_can_be_lists_and_answers_right_or_not(letters):
 
 
 @pytest.mark.parametrize(
-    ("given", "said"),
+    ("options", "fact"),
     [
         ({}, "say which columns of the table have the right answer and the guess"),
         ({"label": "truth", "guess": "gess"}, "has no column 'gess'"),
@@ -108,9 +108,9 @@ def test_embeddings_can_be_lists_and_answers_right_or_not(letters):
         ({"label": "truth", "guess": "guess", "next": -1}, "next must be at least 0"),
     ],
 )
-def test_a_table_without_sense_is_refused(letters, given, said):
-    with pytest.raises(BadParameter, match=said):
-        failures(letters, **given)
+def test_a_table_without_sense_is_refused(letters, options, fact):
+    with pytest.raises(BadParameter, match=fact):
+        failures(letters, **options)
 
 
 def test_the_command_says_the_same(letters, bandits, tmp_path):
@@ -118,6 +118,6 @@ def test_the_command_says_the_same(letters, bandits, tmp_path):
     answer = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--next", 3)
     assert "invoice instead of refund" in answer.out
     assert "Check next: rows " in answer.out
-    told = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--json").json
-    assert told["errors"] == failures(letters, label="truth", guess="guess").errors
+    printed = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--json").json
+    assert printed["errors"] == failures(letters, label="truth", guess="guess").errors
     assert bandits("failures", "letters.csv").err.startswith("error: say which columns of letters.csv")

@@ -8,6 +8,7 @@ import pytest
 
 from bandits import predict
 from bandits.errors import BadParameter
+from bandits.numerics.leverage import chances, leverages, polynomials
 
 
 @pytest.fixture
@@ -43,8 +44,6 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
     rows = np.array(predict(table, count=20, degree=3).next) - 1
     table["strength"] = pd.Series(strength).where(table.index.isin(rows))
     found = predict(table, label="strength", count=20, degree=3)
-    from bandits.numerics.leverage import chances, leverages, polynomials
-
     terms = polynomials(table[["share", "heat"]].to_numpy(), 3)
     weight, off = 1 / chances(leverages(terms), 20), []
     for row in rows:
@@ -56,7 +55,7 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
 
 
 @pytest.mark.parametrize(
-    ("given", "said"),
+    ("options", "fact"),
     [
         ({"count": 3}, "count is 3, too few for 2 columns: measure 5 rows"),
         ({"count": 20, "degree": 9}, "too few for 2 columns: measure 83 rows"),
@@ -64,9 +63,9 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
         ({"features": ["name"]}, "column 'name' is not made of numbers"),
     ],
 )
-def test_a_request_without_sense_is_refused(alloys, given, said):
-    with pytest.raises(BadParameter, match=said):
-        predict(alloys[0], **given)
+def test_a_request_without_sense_is_refused(alloys, options, fact):
+    with pytest.raises(BadParameter, match=fact):
+        predict(alloys[0], **options)
 
 
 def test_the_command_writes_the_table_with_its_predictions(alloys, bandits, tmp_path):

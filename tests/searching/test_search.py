@@ -46,6 +46,11 @@ def test_the_best_try_is_found(goal, sign):
     assert found.again == []
 
 
+def test_a_goal_is_min_or_max():
+    with pytest.raises(BadParameter, match="'minimise'"):
+        search(valley, SETTINGS, tries=5, goal="minimise")
+
+
 def test_a_search_goes_on_with_a_larger_budget(tmp_path):
     calls = []
 
@@ -109,7 +114,7 @@ def test_a_command_is_a_function():
     assert command(x=1.5) == 3
     with pytest.raises(BadParameter, match=r"nobody says what \{x\} can be: add --sweep x=LOW\.\.HIGH"):
         command.check([])
-    with pytest.raises(BadParameter, match=r"no place \{y\}"):
+    with pytest.raises(BadParameter, match=r"no placeholder \{y\}"):
         command.check(["x", "y"])
     with pytest.raises(RuntimeError, match="exit status 3: gone"):
         Command(f"{sys.executable} -c 'import sys; print(\"gone\", file=sys.stderr); sys.exit(3)'")()
@@ -122,3 +127,15 @@ def test_the_command_line_takes_a_function_of_a_file(tmp_path, bandits):
     assert json.loads(found.out)["best"]["settings"]["x"] == pytest.approx(3, abs=0.5)
     refused = bandits("tune", f"{tmp_path / 'train.py'}:los", *how)
     assert "has no function 'los'. Did you mean 'loss'?" in refused.err
+
+
+def test_an_optimiser_of_a_plug_in_can_search_a_function(bandits, plugin):
+    plugin("def loss(x):\n    return x\n", "train.py")
+    mine = plugin(
+        "from bandits import register_agent\n"
+        "from bandits.registry import lookup\n"
+        "@register_agent('mine')\n"
+        "class Mine(lookup('agent', 'random_search').target): ...\n"
+    )
+    how = ("--sweep", "x=0.0..1.0", "--goal", "min", "--budget", 3, "--quiet", "--json")
+    assert bandits("tune", "train.py:loss", *how, "--by", "mine", "--plugin", mine).json["tries"] == 3

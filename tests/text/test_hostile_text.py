@@ -110,6 +110,14 @@ def test_the_report_and_its_figures_show_the_text_as_it_is(bandits, nasty):
         ET.parse(figure)
 
 
+def test_names_in_a_table_of_results_cannot_steer_the_terminal(bandits):
+    """The leader and the unit stand in the heads of columns."""
+    Path("test.csv").write_text("version,\x1b[2Jminutes\n" + "A,1.5\nA,2.5\n\x1b[2JB,8.5\n\x1b[2JB,9.5\n")
+    printed = bandits("abtest", "test.csv")
+    assert printed.code == 0, printed.err
+    assert CONTROLS.findall(printed.out) == []
+
+
 def test_no_cell_of_a_csv_file_is_a_formula_and_numbers_stay_numbers():
     table = pd.DataFrame(
         {"name": ["=1+1", "-2", "@SUM(A1)", "+a", "-", "a\nb", "plain"], "x": [-1.5, 2, 3, 4, 5, 6, 7]}
