@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
-from ..registry import entries
+from ..registry import entries, find
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, plain
 from ..text.labels import names_in
@@ -29,17 +29,16 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
     """
     additions = _additions(experiment.agents, lists)
     added = read_agents([text[1:] for text in additions])
-    specs, registered = [*experiment.agents, *added], [entry.name for entry in entries("agent")]
-    chosen = []
-    for name, parameters in _calls(specs, [text for text in lists if text not in additions]):
+    filters = [text for text in lists if text not in additions]
+    chosen = [] if filters else list(experiment.agents)
+    for name, parameters in _calls(experiment.agents, filters):
         try:
-            chosen += _matching(specs, name, parameters, registered)
+            chosen += _matching([*experiment.agents, *added], name, parameters)
         except BadParameter:
-            if name not in registered:
+            if find("agent", name) is None:
                 raise
-            specs.append(agent(name, **parameters))
-            chosen.append(specs[-1])
-    return experiment.replace(agents=[spec for spec in specs if spec in chosen + added] if chosen else specs)
+            added.append(agent(name, **parameters))
+    return experiment.replace(agents=[*(spec for spec in experiment.agents if spec in chosen), *added])
 
 
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
@@ -63,16 +62,13 @@ def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[
     return [(name, {}) if name in titles else _call(name, "--agents") for name in names]
 
 
-def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any], others: Sequence[str] = ()) -> list[Spec]:
-    """Those that have this name and these parameters; ``others`` are more names that may have been meant.
-
-    Raises:
-        BadParameter: There is none.
-    """
+def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> list[Spec]:
+    """Those that have this name and these parameters; raise `BadParameter` if there is none."""
     named = [spec for spec in specs if name in {spec.name, *_words(spec)}]
     if not named:
         shared = set.intersection(*map(_words, specs))  # a model that all trials use tells none of them apart
         names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
+        others = [entry.name for entry in entries("agent")] if specs[0].kind == "agent" else []
         hint = f"{did_you_mean(name, [*names, *others])} It has: {', '.join(names)}"
         more = ". 'bandits list agents' shows others, and --plugin loads yours" if others else ""
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")

@@ -94,7 +94,7 @@ class TrialChanges:
         list[str],
         Option(
             metavar="NAME,...",
-            help="Play these agents (or trials), such as ucb1,moss,'ucb1(c=1.0)'. With + before the list, play them "
+            help="Play these agents (or trials), such as 'moss,ucb1(c=1.0)'. With + before the list, play them "
             "beside the experiment's own: +my_agent.",
         ),
     ] = field(default_factory=list)

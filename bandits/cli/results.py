@@ -282,10 +282,8 @@ def plot(
     choices: dict[str, Any] = {"log": log, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
     if kind == ["answer"]:
-        if (
-            any(value not in (None, "auto") for value in (*choices.values(), selection.names(), width))
-            or style != "default"
-        ):
+        options = (*choices.values(), selection.names(), width)
+        if any(value not in (None, "auto") for value in options) or style != "default":
             raise BadParameter("--kind answer takes no option but --out")
         opened = selection.load([run])
         say(save_answer(opened, run, out))

@@ -157,10 +157,11 @@ def choose(
     arms: Annotated[int, Option(min=2, help="Number of arms: variants, articles or offers to choose from.")],
     rates: Annotated[str, Option(metavar="LOW,HIGH", help="Lowest and highest click rate that you expect.")],
     visitors: Annotated[int, Option(min=1, help="Visitors in all.")],
-    playing: Playing,
     late: Annotated[float, Option(min=0, help="Average number of other visitors between a visit and its click.")] = 0.0,
     batch_every: Annotated[int, Option(min=1, help="Count clicks only after so many visitors, such as a day's.")] = 1,
     replications: Annotated[int, Option(min=2, help="Number of random problems.")] = 500,
+    *,
+    playing: Playing,
 ) -> None:
     """Which algorithm suits my problem? Play many random problems of its kind with each.
 
@@ -183,7 +184,6 @@ def clicks(
             help="Table with a row for each visitor, or a log of Vowpal Wabbit, Yahoo or obp. To try it: news_like.",
         ),
     ],
-    playing: Playing,
     action: Annotated[str, Option(metavar="COLUMN", help="What the visitor was shown.")] = "action",
     reward: Annotated[str, Option(metavar="COLUMN", help="1 for a click, 0 for none.")] = "reward",
     propensity: Annotated[
@@ -205,6 +205,8 @@ def clicks(
     visitors: Annotated[int | None, Option(min=2, help="How many a policy serves; default: up to 1000.")] = None,
     replications: Annotated[int, Option(min=2, help="How often to replay the log.")] = 20,
     decimal: Decimal = None,
+    *,
+    playing: Playing,
 ) -> None:
     """Which arm is best on my clicks, and would a policy that learns do better? Replay a log.
 

@@ -33,6 +33,7 @@ STUDY = Experiment(
         (["ucb1(c=7)"], (agent("ucb1", c=7),)),
         (["+dmed,ucb1(c=1, tie=random)"], (*OWN, agent("dmed"), agent("ucb1", c=1, tie="random"))),
         (["+moss", "uniform"], (OWN[2], agent("moss"))),
+        (["ucb1(c=0.5)", "+ucb1"], (OWN[1], OWN[0])),
         (["+moss", "moss"], (agent("moss"),)),
     ],
 )
