@@ -1,4 +1,4 @@
-"""How a neural run answers: its claim, what it says of it, quality against work, and pictures, in one figure."""
+"""The overview of a neural run: its claim, what came out, quality against work, and pictures, in one figure."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from .style import plain_text
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_answer"]
+__all__ = ["draw_overview"]
 
 _LETTERS = 13  # to the inch, of the sentences above
 _LINE = 0.17  # inches
 
 
-def draw_answer(opened: NeuralLog, claim: str = "") -> Figure:
+def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     """Draw what a report of the run begins with; pictures of one replication for each task, if it kept any.
 
     Args:
@@ -39,12 +39,12 @@ def draw_answer(opened: NeuralLog, claim: str = "") -> Figure:
         parts.append(partial(draw_pictures, each=1))
     alone = [draw(opened) for draw in parts]  # which say how much room they need
     width = max(figure.get_figwidth() for figure in alone)
-    said = {"Claim": claim, "This run": in_one_sentence(answers(opened, opened.comparisons()))}
-    text = "\n".join(textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in said.items() if line)
+    lines = {"Claim": claim, "This run": in_one_sentence(answers(opened, opened.comparisons()))}
+    text = "\n".join(textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in lines.items() if line)
     heights = [_LINE * (text.count("\n") + 2), *(figure.get_figheight() for figure in alone)]
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
     head, *below = cast(Any, figure.subfigures(len(heights), 1, height_ratios=heights))
     head.text(0.01, 0.5, plain_text(text), va="center", fontsize=9)
-    for draw, place in zip(parts, below, strict=True):
-        draw(opened, place)
+    for draw, subfigure in zip(parts, below, strict=True):
+        draw(opened, subfigure)
     return figure

@@ -79,9 +79,9 @@ def draw(
         raise BadParameter(
             f"no kind of figure is called '{kind}'.{did_you_mean(kind, KINDS)} There are: {', '.join(KINDS)}."
         )
-    given = {"log": None if log == "auto" else log, "band": band, "at": at, "reference": reference}
-    given |= {"against": against, "column": column}
-    chosen = {name: value for name, value in given.items() if value is not None}
+    options = {"log": None if log == "auto" else log, "band": band, "at": at, "reference": reference}
+    options |= {"against": against, "column": column}
+    chosen = {name: value for name, value in options.items() if value is not None}
     for name in chosen:
         if kind not in (takers := taken(name)):
             raise BadParameter(f"{name} has no meaning for a figure of kind '{kind}': it is for {', '.join(takers)}")

@@ -47,7 +47,7 @@ def as_svg(figure: Figure, dpi: int = 150) -> str:
 
 
 def _lay_out(figure: Figure, dpi: int) -> None:
-    """Give everything its place, for a file of this resolution: else savefig would draw the whole figure twice."""
+    """Lay the figure out, for a file of this resolution: else savefig would draw the whole figure twice."""
     if (engine := figure.get_layout_engine()) is not None:
         figure.set_dpi(dpi)
         engine.execute(figure)
@@ -102,13 +102,15 @@ def save_kinds(
     names = list(dict.fromkeys(kinds_for(opened) if "all" in kinds else kinds))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"{len(names)} figures do not go into the one file {out}: give --out a folder")
-    given = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
+    options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
     drawn, left_out = [], []
     for name in names:
         others = [
-            choice for choice in given if len(names) > 1 and name not in taken(choice) and set(names) & {*taken(choice)}
+            choice
+            for choice in options
+            if len(names) > 1 and name not in taken(choice) and set(names) & {*taken(choice)}
         ]
-        own = {choice: value for choice, value in given.items() if choice not in others}
+        own = {choice: value for choice, value in options.items() if choice not in others}
         try:
             drawn.append(_save(opened, place, name, out, style, width, own))
         except NotLogged as error:
@@ -126,29 +128,29 @@ def save_regret(
 
 
 def save_answer(opened: Log | NeuralLog, place: str | Path, out: Path | None = None) -> Path:
-    """Draw how a neural run answers into a file (`bandits.plots.answer`), and return its path.
+    """Draw the overview of a neural run into a file (`bandits.plots.answer`), and return its path.
 
     Raises:
         NotLogged: The run is not neural, or compares nothing.
     """
-    from .answer import draw_answer
+    from .answer import draw_overview
 
     if not isinstance(opened, NeuralLog):
         raise NotLogged(f"{place} is not a neural run: an answer is drawn of those alone")
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
-    return _written(draw_answer(opened, claim), _file(opened, place, "answer", out, None, None), dpi=120)
+    return _written(draw_overview(opened, claim), _file(opened, place, "answer", out, None, None), dpi=120)
 
 
 def _save(
     opened: Log,
-    place: str | Path,
+    run: str | Path,
     kind: str,
     out: str | Path | None,
     style: str,
     width: str | None,
     choices: dict[str, Any],
 ) -> Saved:
-    file = _file(opened, place, kind, out, choices.get("against"), choices.get("column"))
+    file = _file(opened, run, kind, out, choices.get("against"), choices.get("column"))
     with using(style, width):
         figure = draw(opened, kind, style=style, width=width, **choices)
         return Saved(_written(figure, file, _DPI[style]), str(figure.get_label()))
@@ -182,7 +184,7 @@ def _write(figure: Figure, file: Path, dpi: int) -> None:
 
 def _file(
     opened: Log | NeuralLog,
-    place: str | Path,
+    run: str | Path,
     kind: str,
     out: str | Path | None,
     against: str | None,
@@ -195,7 +197,7 @@ def _file(
     name = f"{kind}{about}.png"
     if out is None:
         if opened.folder is None or not opened.folder.is_local:
-            raise UsageError(f"{place} is not one run on this machine: say where the figure goes with --out")
+            raise UsageError(f"{run} is not one run on this machine: say where the figure goes with --out")
         root = opened.folder.path if "://" in opened.folder.place else Path(opened.folder.place)
         return root / "figures" / name
     file = Path(out)

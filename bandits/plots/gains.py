@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 from ..errors import NotLogged
 from ..results.arms import Arm
+from ..results.grouping import grouped
 from ..results.trial_log import NeuralLog
-from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
+from ..statistics.comparison import Gain, gains_over, reference_of
 from .style import line_style, plain_text, wrapped
 
 if TYPE_CHECKING:
@@ -56,14 +57,14 @@ def draw_gains(opened: NeuralLog) -> Figure:
         for task, _, title in lines
     ]
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
-    places: Any = figure.subfigures(len(lines), 1, height_ratios=heights, squeeze=False)[:, 0]
-    for place, (task, panels, title) in zip(places, lines, strict=True):
+    subfigures: Any = figure.subfigures(len(lines), 1, height_ratios=heights, squeeze=False)[:, 0]
+    for subfigure, (task, panels, title) in zip(subfigures, lines, strict=True):
         if title:
-            place.suptitle(title, fontsize=9)
-        axes = place.subplots(1, across, sharey=True, squeeze=False)[0]
+            subfigure.suptitle(title, fontsize=9)
+        axes = subfigure.subplots(1, across, sharey=True, squeeze=False)[0]
         for axis, (metric, reference, gains) in zip(axes, panels, strict=False):
-            found = [(y, gains[arm.label], arm.first.control) for y, arm in enumerate(arms[task]) if arm.label in gains]
-            _draw(axis, found)
+            rows = [(y, gains[arm.label], arm.first.control) for y, arm in enumerate(arms[task]) if arm.label in gains]
+            _draw(axis, rows)
             alone = len(_references(tasks[task])) == 1
             axis.set_xlabel(wrapped(metric if alone else f"{metric}, over {reference}", 30), fontsize=8)
         axes[0].set(ylim=(len(arms[task]) - 0.4, -0.6), yticks=range(len(arms[task])))
@@ -79,8 +80,8 @@ def _references(panels: Sequence[Panel]) -> list[str]:
 
 def _title(task: str, panels: Sequence[Panel]) -> str:
     first, *others = _references(panels)
-    said = f"better than {'the reference' if others else first} by"
-    return plain_text(f"{task}: {said}" if task else said)
+    title = f"better than {'the reference' if others else first} by"
+    return plain_text(f"{task}: {title}" if task else title)
 
 
 def _is_drawn(arm: Arm, panels: Sequence[Panel]) -> bool:
@@ -89,9 +90,7 @@ def _is_drawn(arm: Arm, panels: Sequence[Panel]) -> bool:
 
 def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
     """By task, its metrics of which it is known which way is better."""
-    groups: dict[tuple[str, str], list[Comparison]] = {}
-    for one in opened.comparisons():
-        groups.setdefault((one.task, one.column), []).append(one)
+    groups = grouped(opened.comparisons(), lambda pair: (pair.task, pair.column))
     tasks: dict[str, list[Panel]] = {}
     for (task, metric), pairs in groups.items():
         reference = reference_of(pairs)
@@ -110,12 +109,8 @@ def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
         if not left <= gain.mean <= right:
             edge, side = (right, "right") if gain.mean > right else (left, "left")
             axis.plot([edge], [y], marker=">" if side == "right" else "<", **style, clip_on=False)
-            place: dict[str, Any] = {
-                "xytext": (-8 if side == "right" else 8, 0),
-                "textcoords": "offset points",
-                "va": "center",
-            }
-            axis.annotate(f"{gain.mean:+.3g}", (edge, y), **place, ha=side, fontsize=7, color=style["color"])
+            beside: dict[str, Any] = {"xytext": (-8 if side == "right" else 8, 0), "textcoords": "offset points"}
+            axis.annotate(f"{gain.mean:+.3g}", (edge, y), **beside, ha=side, va="center", fontsize=7, **style)
             continue
         if not math.isnan(gain.low):
             axis.plot([gain.low, gain.high], [y, y], **style, linewidth=1.4, solid_capstyle="butt")
@@ -129,8 +124,8 @@ def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
 
 def _limits(gains: Sequence[Gain]) -> tuple[float, float]:
     """Range of the intervals and 0, with a margin; arms far outside do not stretch it."""
-    far = _FAR * sorted(abs(one.mean) for one in gains)[len(gains) // 2]
-    gains = [one for one in gains if abs(one.mean) <= far] or gains
-    ends = [0.0, *(end for one in gains for end in (one.mean, one.low, one.high) if not math.isnan(end))]
+    far = _FAR * sorted(abs(gain.mean) for gain in gains)[len(gains) // 2]
+    gains = [gain for gain in gains if abs(gain.mean) <= far] or gains
+    ends = [0.0, *(end for gain in gains for end in (gain.mean, gain.low, gain.high) if not math.isnan(end))]
     margin = 0.08 * (max(ends) - min(ends)) or 1.0
     return min(ends) - margin, max(ends) + margin

@@ -15,7 +15,7 @@ from .style import current, plain_text, wrapped
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["Grid", "axis_name", "log_axes", "moment", "need_replications", "plain_logarithms", "time_axis"]
+__all__ = ["Grid", "axis_name", "log_axes", "moment", "need_replications", "not_shown", "plain_logarithms", "time_axis"]
 
 _MOST_VERTICES = 40_000  # of bands: beyond, a picture of them is smaller than their outlines, in SVG and PDF
 
@@ -24,6 +24,11 @@ def need_replications(finished: object) -> None:
     """Refuse to draw a run of which nothing is there: ``finished`` is empty or false."""
     if not finished:
         raise RunFolderError("there is nothing to draw: no replication is finished yet")
+
+
+def not_shown(reasons: Mapping[str, str]) -> str:
+    """Environments, each with the reason why it is left out."""
+    return "; ".join(f"{environment} ({reason})" for environment, reason in reasons.items())
 
 
 @dataclass(frozen=True)
@@ -35,14 +40,14 @@ class Grid:
         panels: Axes of each environment, by its label.
         columns: Panels beside each other.
         names: Legend entries, in order.
-        said: What the caption says of a lone panel that has no heading.
+        caption: What the caption says of a lone panel that has no heading.
     """
 
     figure: Figure
     panels: dict[str, Any]
     columns: int
     names: list[str]
-    said: list[str] = field(default_factory=list)
+    caption: list[str] = field(default_factory=list)
 
     @classmethod
     def of(
@@ -94,7 +99,7 @@ class Grid:
         """
         line = f"{environment}  ({remark})" if remark else environment
         if not current().titled and len(self.panels) == 1:
-            self.said.append(" ".join(line.split()))
+            self.caption.append(" ".join(line.split()))
             return
         size = current().sizes["head"]
         width = int((current().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
@@ -103,17 +108,19 @@ class Grid:
             text += "\n" + wrapped(remark, width)
         self.panels[environment].set_title(text, fontsize=size, linespacing=current().spacing)
 
-    def finish(self, title: str, notes: Sequence[str] = ()) -> Figure:
+    def finish(self, title: str, notes: Sequence[str] = (), missing: Mapping[str, str] | None = None) -> Figure:
         """Add the legend and the title, with notes below it, and return the figure.
 
         All that the title says is also the figure's label, its caption; in print it stands only there.
+        ``missing`` says why environments are not shown, by their label.
         """
+        notes = [*notes, f"Not shown: {not_shown(missing)}"] if missing else notes
         style, width = current(), self.figure.get_figwidth()
-        found = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
-        entries = [plain_text(name) for name in self.names if plain_text(name) in found]
+        handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
+        entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
         if entries:
             self.figure.legend(
-                [found[entry] for entry in entries],
+                [handles[entry] for entry in entries],
                 entries,
                 loc="outside lower center",
                 ncols=_legend_columns(entries, width),
@@ -122,7 +129,7 @@ class Grid:
                 handlelength=3.0,
                 labelspacing=0.5 * style.spacing / 1.2,
             )
-        self.figure.set_label(". ".join(text.rstrip(".") for text in (title, *self.said, *notes)) + ".")
+        self.figure.set_label(". ".join(text.rstrip(".") for text in (title, *self.caption, *notes)) + ".")
         if style.titled:
             size = style.sizes["title"]
             lines = [line for text in (title, *notes) for line in _wrapped_title(text, int(11 * width))]

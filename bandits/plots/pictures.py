@@ -57,7 +57,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
         for replication in sorted({r for kept in columns.values() for r in kept})[:each]
     ][:MOST_ROWS]
     names = _in_order(rows)[:MOST_COLUMNS]
-    drawn = [tensor for _, r, found in rows for tensor in _of(found, r)]
+    drawn = [tensor for _, r, tensors in rows for tensor in _of(tensors, r)]
     images = [image for tensor in drawn if (image := _image(tensor)) is not None]
     high = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
     wide = high if len(images) == len(drawn) else 1.5 * high
@@ -65,13 +65,13 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     figure: Figure = inside or Drawing(figsize=size, layout="constrained")
     axis = figure.subplots()  # one for all: matplotlib takes a tenth of a second for each
     for line, (_, replication, columns) in enumerate(rows):
-        for place, name in enumerate(names):
+        for column, name in enumerate(names):
             if (tensor := columns.get(name, {}).get(replication)) is not None:
-                _draw(axis, tensor, place, line, high / wide)
-    said = [f"{task}, {replication}" if task else f"replication {replication}" for task, replication, _ in rows]
+                _draw(axis, tensor, column, line, high / wide)
+    titles = [f"{task}, {replication}" if task else f"replication {replication}" for task, replication, _ in rows]
     axis.set(xlim=(0, len(names)), ylim=(len(rows), 0), aspect=high / wide, frame_on=False)
     axis.set_xticks(np.arange(len(names)) + 0.5, [wrapped(name, int(16 * wide)) for name in names])
-    axis.set_yticks(np.arange(len(rows)) + 0.5, [wrapped(name, 28) for name in said])
+    axis.set_yticks(np.arange(len(rows)) + 0.5, [wrapped(name, 28) for name in titles])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
     axis.grid(visible=False)
     figure.supxlabel("; ".join([*_dashes_in_words(drawn), *_left_out(tasks, rows, names)]), fontsize=7)
@@ -93,8 +93,10 @@ def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
 def _columns(opened: NeuralLog, methods: Mapping[str, Arm]) -> dict[str, Kept]:
     """Tensors that all methods share, those of each, and the truth."""
     kept = {method: opened.kept(arm.first) for method, arm in methods.items()}
-    names = list(dict.fromkeys(name for found in kept.values() for name in found))
-    shared = {name: found for name in names if (found := _alike([own[name] for own in kept.values() if name in own]))}
+    names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
+    shared = {
+        name: tensors for name in names if (tensors := _alike([own[name] for own in kept.values() if name in own]))
+    }
     own = [name for name in names if name not in shared]
     columns: dict[str, Kept] = {name: shared[name] for name in shared if name != LAST}
     for method, its in kept.items():
@@ -102,33 +104,35 @@ def _columns(opened: NeuralLog, methods: Mapping[str, Arm]) -> dict[str, Kept]:
     return columns | {name: shared[name] for name in shared if name == LAST}
 
 
-def _alike(found: Sequence[Kept]) -> Kept | None:
+def _alike(tensors: Sequence[Kept]) -> Kept | None:
     """Tensors that are the same for several methods."""
-    first = found[0]
-    same = all(one.keys() == first.keys() and all(np.array_equal(one[r], first[r]) for r in first) for one in found[1:])
-    return first if same and len(found) > 1 else None
+    first = tensors[0]
+    same = all(
+        other.keys() == first.keys() and all(np.array_equal(other[r], first[r]) for r in first) for other in tensors[1:]
+    )
+    return first if same and len(tensors) > 1 else None
 
 
 def _in_order(rows: Sequence[Row]) -> list[str]:
     """Names of all columns as they stand in rows that have them, the truth last."""
-    places: dict[str, int] = {}
+    positions: dict[str, int] = {}
     for _, _, columns in rows:
-        for place, name in enumerate(columns):
-            places[name] = min(place, places.get(name, place))
-    return sorted(places, key=lambda name: (name == LAST, places[name]))
+        for position, name in enumerate(columns):
+            positions[name] = min(position, positions.get(name, position))
+    return sorted(positions, key=lambda name: (name == LAST, positions[name]))
 
 
 def _of(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
     return [kept[replication] for kept in columns.values() if replication in kept]
 
 
-def _draw(axis: Any, tensor: NDArray[np.float64], place: int, line: int, narrow: float) -> None:
-    """Draw into the cell from (place, line) to (place + 1, line + 1), whose height is ``narrow`` times its width."""
-    left, right, top, bottom = place + _GAP, place + 1 - _GAP, line + _GAP, line + 1 - _GAP
+def _draw(axis: Any, tensor: NDArray[np.float64], column: int, line: int, narrow: float) -> None:
+    """Draw into the cell from (column, line) to (column + 1, line + 1), whose height is ``narrow`` times its width."""
+    left, right, top, bottom = column + _GAP, column + 1 - _GAP, line + _GAP, line + 1 - _GAP
     if (image := _image(tensor)) is not None:
         wide = narrow * image.shape[1] / image.shape[0]  # as wide as this where it is as high as the cell
         x, y = (right - left) / 2 * min(wide, 1.0), (bottom - top) / 2 / max(wide, 1.0)
-        extent = (place + 0.5 - x, place + 0.5 + x, line + 0.5 + y, line + 0.5 - y)
+        extent = (column + 0.5 - x, column + 0.5 + x, line + 0.5 + y, line + 0.5 - y)
         axis.imshow(image, cmap="gray", vmin=0.0, vmax=1.0, extent=extent)
         return
     known = np.isfinite(tensor)

@@ -12,7 +12,7 @@ from ..errors import NotLogged
 from ..results.arms import Arm
 from ..results.claims import by_task, method_of
 from ..results.trial_log import NeuralLog
-from ..results.trial_summaries import direction, ranked
+from ..results.trial_summaries import deciding
 from ..text.numbers import count_text, number
 from .style import line_style, marker, plain_text, wrapped
 
@@ -55,7 +55,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     """
     from .figure import Figure as Drawing
 
-    panels = [found for arms in by_task(opened.arms()) if (found := _panel(opened, arms)) is not None]
+    panels = [panel for arms in by_task(opened.arms()) if (panel := _panel(opened, arms)) is not None]
     if not panels:
         raise NotLogged("no trial says whether more or less of a metric is better: there is no quality to draw")
     methods = list(dict.fromkeys(point.method for _, _, points in panels for point in points))
@@ -80,17 +80,16 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
 
 def _panel(opened: NeuralLog, arms: Sequence[Arm]) -> tuple[str, str, list[Point]] | None:
     """The metric of a task, the count on the other axis, and the arms; None where no metric is judged."""
-    metric = next(iter(ranked(opened, arms)), None)
-    better = metric and direction(metric, arms)
-    if not metric or not better:
+    if (judged := deciding(opened, arms)) is None:
         return None
+    metric, better = judged
     cost, points = next((arm.first.counts[0] for arm in arms if arm.first.counts), ""), []
     for arm in arms:
         logged = opened.metrics(arm.first)
         if metric in logged:
-            said = opened.arm_values(arm, metric).summary(0.95, "t")
+            row = opened.arm_values(arm, metric).summary(0.95, "t")
             work = float(opened.arm_values(arm, cost).values.mean()) if cost in logged else 0.0
-            points.append(Point(arm, method_of(arm), work, said["mean"], said["low"], said["high"], better))
+            points.append(Point(arm, method_of(arm), work, row["mean"], row["low"], row["high"], better))
     return metric, cost, points
 
 
@@ -133,11 +132,11 @@ def _draw_method(
     """Arms of one method with their intervals; of those with equal cost the best is joined to the next, others fade."""
     better = max if points[0].better == "larger" else min
     best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
-    for place, point in zip(x, points, strict=True):
+    for at, point in zip(x, points, strict=True):
         ends = np.nan_to_num([[point.mean - point.low], [point.high - point.mean]]).clip(0)
         faint = joined and point not in best
-        axis.errorbar([place], [point.mean], ends, markersize=5, elinewidth=1, alpha=0.3 if faint else 1, **style)
-    line = sorted((place, point.mean) for place, point in zip(x, points, strict=True) if joined and point in best)
+        axis.errorbar([at], [point.mean], ends, markersize=5, elinewidth=1, alpha=0.3 if faint else 1, **style)
+    line = sorted((at, point.mean) for at, point in zip(x, points, strict=True) if joined and point in best)
     label = plain_text(points[0].method)
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, markersize=5, label=label, **style)
 
@@ -165,8 +164,8 @@ def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
             _write(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
         else:
             (above if point.mean > high else below).append(f"{point.method}: {number(point.mean, 3)}")
-    _write(axis, "\n".join(f"{said} ↑" for said in dict.fromkeys(above)), 0.97, "axes fraction", "top")
-    _write(axis, "\n".join(f"{said} ↓" for said in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
+    _write(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
+    _write(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
 
 
 def _write(axis: Any, text: str, y: float, coordinates: Any, va: str) -> None:

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
 from ..protocol import Bound
 from ..results.cells import CellFacts
+from .style import current
 
-__all__ = ["BOUND_DASHES", "all_bounds", "bound_name", "constants", "no_ratio", "stationary"]
+__all__ = ["ONE", "all_bounds", "bound_line", "bound_name", "constants", "no_ratio", "stationary"]
 
-BOUND_DASHES = ["--", ":", "-."]
+ONE = "the asymptotic bound: ratio 1"
+_DASHES = ["--", ":", "-."]
 
 
 def all_bounds(facts: CellFacts, column: str = "regret") -> list[Bound]:
@@ -26,12 +29,23 @@ def stationary(bound: Bound | None) -> bool:
     return bound is not None and len(bound.starts) == 1
 
 
-def bound_name(bound: Bound, k: int = 0) -> str:
+def bound_line(label: str, k: int = 0) -> dict[str, Any]:
+    """How the line of an environment's k-th bound looks."""
+    return {
+        "color": "black",
+        "linestyle": _DASHES[k % len(_DASHES)],
+        "linewidth": 0.75 * current().line,
+        "label": label,
+    }
+
+
+def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     """Legend entry of an environment's k-th bound; the constant of the first is called C, of the second C′.
 
-    It says that the bound is asymptotic: at a short horizon every good agent can lie below it.
+    It says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a single
+    round call it ``t="T"``.
     """
-    return f"{bound.name} (asymptotic)" + (f", C{'′' * k} ln t" if stationary(bound) else "")
+    return f"{bound.name} (asymptotic)" + (f", C{'′' * k} ln {t}" if stationary(bound) else "")
 
 
 def constants(bounds: Sequence[Bound]) -> str:

@@ -36,8 +36,8 @@ def draw_steps(opened: NeuralLog) -> Figure:
         raise NotLogged("every metric was logged at one step only: there is no curve to draw")
     names = list(labels.values())
     figure = Drawing(figsize=(8.7, 3.2 * len(curves) + 0.3), layout="constrained")
-    for axis, (metric, found) in zip(figure.subplots(len(curves), squeeze=False)[:, 0], curves.items(), strict=True):
-        for trial, steps, interval in found:
+    for axis, (metric, lines) in zip(figure.subplots(len(curves), squeeze=False)[:, 0], curves.items(), strict=True):
+        for trial, steps, interval in lines:
             style = line_style(names.index(trial))
             axis.plot(steps, interval.mean, label=plain_text(trial), **style)
             axis.fill_between(steps, interval.low, interval.high, color=style["color"], alpha=0.2, linewidth=0)
@@ -48,11 +48,11 @@ def draw_steps(opened: NeuralLog) -> Figure:
 
 def _series(opened: NeuralLog, facts: TrialFacts) -> dict[str, tuple[NDArray[Any], NDArray[Any]]]:
     """Of each metric with several steps, which all finished replications share: the steps (S,) and values (R, S)."""
-    rows, found = opened.rows(facts), {}
+    rows, series = opened.rows(facts), {}
     for metric in opened.metrics(facts):
         mine = rows.filter(pc.equal(rows["metric"], metric))
-        steps, count = np.unique(mine["step"].to_numpy(), return_counts=True)
-        if len(steps) > 1 and (count == count[0]).all():
+        steps, logged = np.unique(mine["step"].to_numpy(), return_counts=True)
+        if len(steps) > 1 and (logged == logged[0]).all():
             order = np.lexsort((mine["step"].to_numpy(), mine["replication"].to_numpy()))
-            found[metric] = (steps, mine["value"].to_numpy()[order].reshape(-1, len(steps)))
-    return found
+            series[metric] = (steps, mine["value"].to_numpy()[order].reshape(-1, len(steps)))
+    return series

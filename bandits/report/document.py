@@ -114,7 +114,7 @@ def as_list(lines: Sequence[str]) -> Html:
 
 def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
     """What failed and what was skipped, before any result."""
-    failures = [f"{one['label']}: {one['cause']}" for one in facts["failures"]]
+    failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
     titled = {"Failures": failures, "Skipped, damaged": damaged}
     return [
         html("<section class=failure><h2>{title}</h2>{lines}</section>", title=title, lines=as_list(lines))

@@ -58,13 +58,13 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
     return drawn
 
 
-def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], place: str, figures: Mapping[str, str]) -> Html:
+def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
     """Build the page of a neural run: who won, the claim, quality against work, pictures; then all else, folded.
 
     Args:
         opened: Its log.
         facts: What run.json holds.
-        place: Run folder.
+        path: Run folder.
         figures: SVG by kind of figure.
     """
     comparisons = _comparisons(opened)
@@ -82,7 +82,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], place: str, f
             *_trainings(opened),
         ),
         *([section("Notes", as_list(facts["notes"]))] if facts.get("notes") else []),
-        *again(facts, place),
+        *again(facts, path),
     ]
     return document(facts["experiment"]["name"], joined(body, "\n"), {})
 

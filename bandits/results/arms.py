@@ -1,4 +1,7 @@
-"""Arms of a neural run: trials that differ only in the seed of their networks, taken as one; and which are compared.
+"""Trials of a neural run, and the variants of a method that they make up.
+
+A variant is all trials that differ only in the seed of their networks. Tables call it an *arm*, as clinical trials do,
+and `bandits tune` plays it as one.
 
 A trial's class says what its parameters are for (`bandits.neural.batch.Trial`): ``pooled`` ones only choose among
 networks, ``task`` ones say what is asked, and the rest is what an arm is. Arms of one task are compared.
@@ -18,6 +21,7 @@ from ..numerics.arrays import FloatArray, IntArray
 from ..statistics.comparison import Sample
 from ..statistics.crossed import crossed_mean
 from ..statistics.intervals import Method, mean_interval
+from .grouping import grouped
 
 __all__ = ["LISTS", "READINGS", "Arm", "TrialFacts", "Values", "arms_of", "inside", "parameter", "references"]
 
@@ -134,8 +138,8 @@ class Values:
             items, networks = n, 1
         else:
             networks_of = np.zeros(len(self.items), dtype=np.int64) if self.networks is None else self.networks
-            found = crossed_mean(self.values, self.items, networks_of, level)
-            ends, items, networks = (found.mean, found.low, found.high), found.items, found.networks
+            estimate = crossed_mean(self.values, self.items, networks_of, level)
+            ends, items, networks = (estimate.mean, estimate.low, estimate.high), estimate.items, estimate.networks
         return {
             "replications": n,
             "items": items,
@@ -152,7 +156,7 @@ class Arm:
     """Trials that differ in nothing but their networks.
 
     Attributes:
-        trials: They.
+        trials: Its trials, one for each network.
         label: What tells it from other arms; unique in a run.
         task: What is asked, where that differs in the run: "operator=box".
     """
@@ -174,11 +178,9 @@ class Arm:
 
 def arms_of(trials: Sequence[TrialFacts]) -> list[Arm]:
     """Put trials together, in order of declaration."""
-    groups: dict[tuple[str, ...], list[TrialFacts]] = {}
-    for facts in trials:
-        groups.setdefault(_key(facts, trials), []).append(facts)
+    groups = grouped(trials, lambda facts: _key(facts, trials))
     labels = _labels([group[0] for group in groups.values()])
-    return [Arm(tuple(group), *said) for group, said in zip(groups.values(), labels, strict=True)]
+    return [Arm(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
 
 def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
@@ -191,26 +193,20 @@ def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
 
 def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     """Label and task of arms, each given by one of its trials: the parameters in which arms differ."""
-    said = []
-    differing = {name: _differing([facts for facts in heads if facts.trial_name == name]) for name in _names(heads)}
-    several = len(_names([facts for facts in heads if facts.task])) > 1
+    labels = []
+    by_name = grouped(heads, lambda facts: facts.trial_name)
+    differing = {name: _differing(alike) for name, alike in by_name.items()}
+    several = len({facts.trial_name for facts in heads if facts.task}) > 1
     for facts in heads:
         vary = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
         of_task = inside({name: facts.parameters[name] for name in facts.task if name in vary})
         of_arm = inside({name: value for name, value in facts.own.items() if name in vary})
         task = ", ".join(part for part in (facts.trial_name if several else "", of_task) if part)
         label = facts.trial if facts.plain or facts.titled else of_arm or facts.trial_name
-        said.append((label, task if facts.task else ""))
-    unique = len(set(said)) == len(said)
-    return (
-        said
-        if unique
-        else [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, said, strict=True)]
-    )
-
-
-def _names(heads: Sequence[TrialFacts]) -> set[str]:
-    return {facts.trial_name for facts in heads}
+        labels.append((label, task if facts.task else ""))
+    if len(set(labels)) == len(labels):
+        return labels
+    return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
 
 
 def _differing(alike: Sequence[TrialFacts]) -> set[str]:
@@ -235,36 +231,35 @@ def references(arms: Sequence[Arm], against: str | None) -> set[int]:
     if against is None:
         return {i for i, arm in enumerate(arms) if any(facts.reference for facts in arm.trials)}
     chosen = set()
-    for asked in dict.fromkeys(arm.first.asked for arm in arms):
-        mine = [i for i, arm in enumerate(arms) if arm.first.asked == asked]
-        found = [i for i in mine if arms[i].label == against] or [i for i in mine if against in arms[i].label]
-        if len(found) != 1:
+    for mine in grouped(range(len(arms)), lambda i: arms[i].first.asked).values():
+        named = [i for i in mine if arms[i].label == against] or [i for i in mine if against in arms[i].label]
+        if len(named) != 1:
             known = [arms[i].label for i in mine]
             where = f" where {arms[mine[0]].task}" if arms[mine[0]].task else ""
             raise BadParameter(
-                f"{len(found)} arms are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
+                f"{len(named)} arms are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
             )
-        chosen.add(found[0])
+        chosen.add(named[0])
     return chosen
 
 
 def parameter(arm: Arm) -> dict[str, Any]:
     """Parameters of an arm by name; those of a mapping stand for themselves."""
-    found: dict[str, Any] = {}
+    flat: dict[str, Any] = {}
     for name, value in arm.first.parameters.items():
-        found |= value if isinstance(value, Mapping) else {name: value}
-    return found
+        flat |= value if isinstance(value, Mapping) else {name: value}
+    return flat
 
 
 def inside(parameters: Mapping[str, Any]) -> str:
     """Parameters as words, without what is None or empty; those of a mapping and a method's name stand alone."""
-    said = []
+    words = []
     for name, value in parameters.items():
         if isinstance(value, Mapping):
-            said += [f"{key}={one}" for key, one in value.items()]
+            words += [f"{key}={entry}" for key, entry in value.items()]
         elif value is not None and value != "":
-            said.append(str(value) if name == "method" else f"{name}={value}")
-    return ", ".join(said)
+            words.append(str(value) if name == "method" else f"{name}={value}")
+    return ", ".join(words)
 
 
 def _text(data: Any) -> str:

@@ -16,7 +16,7 @@ from ..protocol import Bound, IntArray
 from .arms import READINGS
 from .grouping import grouped
 
-__all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "varied"]
+__all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
 
 
 class Source(NamedTuple):
@@ -98,6 +98,14 @@ class CellFacts:
         """The environment without its title. Cells with the same value and seed play the same instance."""
         return self.environment_name, json.dumps(self.environment_parameters, sort_keys=True)
 
+    def name_of(self, kind: str) -> str:
+        """Return the registered name of the "agent" or the "environment"."""
+        return self.agent_name if kind == "agent" else self.environment_name
+
+    def parameters_of(self, kind: str) -> Mapping[str, Any]:
+        """Return the parameters of the "agent" or the "environment"."""
+        return self.agent_parameters if kind == "agent" else self.environment_parameters
+
     def checkpoint(self, at: int | None) -> int:
         """Return the given round, by default the horizon.
 
@@ -111,6 +119,11 @@ class CellFacts:
             nearest = int(self.checkpoints[np.argmin(np.abs(self.checkpoints - t))])
             raise BadParameter(f"round {t} was not recorded; the nearest checkpoint is {nearest}")
         return t
+
+    def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
+        """Return the lower bound, or another one, at a recorded round; NaN if it is unknown."""
+        bound = bound or self.bound
+        return float("nan") if bound is None else float(bound.at(np.array([self.checkpoint(at)]))[0])
 
     def position(self, at: int | None) -> int:
         """Return the position of a round among the checkpoints; see `checkpoint`."""
@@ -130,8 +143,6 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 tuple(row["bound_starts"]),
                 None if allocation is None else np.array(allocation),
             )
-        spent = timing.get(row["cell"], {})
-        rate = spent["seconds"] / spent["replications"] if spent.get("replications") else float("nan")
         facts.append(
             CellFacts(
                 cell=row["cell"],
@@ -143,7 +154,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 checkpoints=np.array(row["checkpoints"], dtype=np.int64),
                 replications=row["replications"],
                 bound=bound,
-                seconds=rate,
+                seconds=seconds_each(timing, row["cell"]),
                 more_bounds=tuple(
                     Bound(more["name"], np.array(more["constants"]), tuple(more["starts"]))
                     for more in json.loads(row.get("more_bounds") or "[]")
@@ -165,6 +176,12 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
     return facts
 
 
+def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
+    """Seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
+    spent = timing.get(cell, {})
+    return float(spent["seconds"] / spent["replications"]) if spent.get("replications") else float("nan")
+
+
 _THEORY = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples", "note")
 
 
@@ -177,26 +194,26 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     """
     known_better = READINGS if same_code else (*READINGS, *_THEORY)
     then = {row["cell"]: row for row in recorded.to_pylist()}
-    found = {}
+    lines = {}
     for row in declared.to_pylist():
-        said = then.get(row["cell"])
-        if said is None:
-            found[row["cell"]] = ["cells.parquet lacks it: that file was changed, or another version made this run"]
+        stored = then.get(row["cell"])
+        if stored is None:
+            lines[row["cell"]] = ["cells.parquet lacks it: that file was changed, or another version made this run"]
             continue
-        found[row["cell"]] = [
-            f"cells.parquet says {name} = {said[name]!r:.80}, and the declaration gives {value!r:.80}"
+        lines[row["cell"]] = [
+            f"cells.parquet says {name} = {stored[name]!r:.80}, and the declaration gives {value!r:.80}"
             for name, value in row.items()
-            if name in said and name not in known_better and not _agree(said[name], value)
+            if name in stored and name not in known_better and not _agree(stored[name], value)
         ]
-    return found
+    return lines
 
 
-def _agree(said: Any, declared: Any) -> bool:
-    if isinstance(said, list) and isinstance(declared, list):
-        return len(said) == len(declared) and all(map(_agree, said, declared))
-    if isinstance(said, float) and isinstance(declared, float):
-        return bool(np.isclose(said, declared, rtol=1e-6, equal_nan=True))
-    return bool(said == declared)
+def _agree(stored: Any, declared: Any) -> bool:
+    if isinstance(stored, list) and isinstance(declared, list):
+        return len(stored) == len(declared) and all(map(_agree, stored, declared))
+    if isinstance(stored, float) and isinstance(declared, float):
+        return bool(np.isclose(stored, declared, rtol=1e-6, equal_nan=True))
+    return bool(stored == declared)
 
 
 def choose(
@@ -226,7 +243,7 @@ def choose(
 
 def _names(facts: CellFacts, kind: str) -> set[str]:
     label = getattr(facts, kind)
-    return {label, re.split("[:(]", label)[0].strip(), getattr(facts, f"{kind}_name")}
+    return {label, re.split("[:(]", label)[0].strip(), facts.name_of(kind)}
 
 
 def by_environment(cells: Sequence[CellFacts]) -> dict[str, list[CellFacts]]:
@@ -240,10 +257,10 @@ def varied(cells: Sequence[CellFacts]) -> dict[str, list[Any]]:
     None where a cell's environment or agent has no such parameter. It is what ``Experiment.sweep`` varied, and
     whatever else differs.
     """
-    found: dict[str, list[Any]] = {}
+    values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):
-        parameters = [getattr(facts, f"{kind}_parameters") for facts in cells]
-        for name in dict.fromkeys(name for given in parameters for name in given):
-            if len({json.dumps(given[name]) for given in parameters if name in given}) > 1:
-                found[f"{kind}.{name}"] = [given.get(name) for given in parameters]
-    return found
+        parameters = [facts.parameters_of(kind) for facts in cells]
+        for name in dict.fromkeys(name for own in parameters for name in own):
+            if len({json.dumps(own[name]) for own in parameters if name in own}) > 1:
+                values[f"{kind}.{name}"] = [own.get(name) for own in parameters]
+    return values

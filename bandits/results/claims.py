@@ -11,12 +11,13 @@ from ..statistics.comparison import Comparison, Gain, gains_over
 from ..text.comparisons import answer_line, gain_text
 from ..text.wording import count
 from .arms import Arm, inside
+from .grouping import grouped
 from .trial_records import TrialRecords
-from .trial_summaries import direction, ranked
+from .trial_summaries import deciding
 
 __all__ = ["Answer", "answers", "by_task", "in_one_sentence", "method_of", "representatives"]
 
-_IN_WORDS = 3  # tasks whose answers fit into a sentence
+_IN_WORDS = 3  # tasks whose outcomes fit into a sentence
 _IN_NUMBERS = 6  # tasks whose differences do
 
 
@@ -44,24 +45,21 @@ class Answer:
 
     @property
     def line(self) -> str:
-        """The answer in plain words."""
+        """The outcome in plain words."""
         return answer_line(*self.methods, self.metric, asdict(self.gain))
 
 
 def by_task(arms: Sequence[Arm]) -> list[list[Arm]]:
     """Arms of the same task together, in order of declaration."""
-    groups: dict[str, list[Arm]] = {}
-    for arm in arms:
-        groups.setdefault(arm.first.asked, []).append(arm)
-    return list(groups.values())
+    return list(grouped(arms, lambda arm: arm.first.asked).values())
 
 
 def representatives(log: TrialRecords, arms: Sequence[Arm]) -> dict[str, Arm]:
     """Of the arms of a task the best of each method, by its name; every arm where none has the parameter ``method``."""
-    found: dict[str, Arm] = {}
+    best: dict[str, Arm] = {}
     for arm in best_first(log, arms):
-        found.setdefault(method_of(arm), arm)
-    return dict(sorted(found.items(), key=lambda item: arms.index(item[1])))
+        best.setdefault(method_of(arm), arm)
+    return dict(sorted(best.items(), key=lambda item: arms.index(item[1])))
 
 
 def method_of(arm: Arm) -> str:
@@ -69,9 +67,9 @@ def method_of(arm: Arm) -> str:
     return str(arm.first.parameters.get("method") or arm.label)
 
 
-def _told_apart(one: Arm, other: Arm) -> tuple[str, str]:
+def _short_names(arm: Arm, other: Arm) -> tuple[str, str]:
     """Titles, methods, names or parameters: the first that differ, without what two arms share."""
-    a, b = one.first, other.first
+    a, b = arm.first, other.first
     own = [
         inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
     ]
@@ -79,15 +77,14 @@ def _told_apart(one: Arm, other: Arm) -> tuple[str, str]:
     for first, second in () if a.titled or b.titled else (methods, (a.trial_name, b.trial_name), own):
         if first and second and first != second:
             return first, second
-    return one.label, other.label
+    return arm.label, other.label
 
 
 def best_first(log: TrialRecords, arms: Sequence[Arm]) -> list[Arm]:
     """Arms of a task by their mean of its most telling metric; as declared where nobody says which way is better."""
-    metric = next(iter(ranked(log, arms)), None)
-    way = metric and direction(metric, arms)
-    if metric is None or way is None:
+    if (judged := deciding(log, arms)) is None:
         return list(arms)
+    metric, way = judged
 
     def rank(arm: Arm) -> float:
         mean = float(log.arm_values(arm, metric).values.mean()) if metric in log.metrics(arm.first) else math.nan
@@ -96,62 +93,63 @@ def best_first(log: TrialRecords, arms: Sequence[Arm]) -> list[Arm]:
     return sorted(arms, key=rank)
 
 
-def answers(log: TrialRecords, found: Sequence[Comparison]) -> list[Answer]:
+def answers(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Answer]:
     """Of each task how the arm that the claim is about does against the reference.
 
     Without a declared one it is the best arm that is no control, and without a reference the next best one. After a
-    search it is the arm that was found. Tasks of whose metrics nobody says which way is better have no answer.
+    search it is the arm that was found. Tasks of whose metrics nobody says which way is better have no outcome.
 
     Args:
         log: What was logged.
-        found: Its comparisons: `bandits.results.trial_summaries.comparisons`.
+        comparisons: Its comparisons: `bandits.results.trial_summaries.comparisons`.
     """
-    answered = []
-    for arms in by_task(log.arms()):
-        metric = next(iter(ranked(log, arms)), None)
-        if metric is None or direction(metric, arms) is None:
-            continue
-        task = arms[0].task
-        pairs = [one for one in found if (one.column, one.task) == (metric, task)]
-        ordered = best_first(log, arms)
-        contenders = [arm for arm in ordered if not arm.first.control]
-        found_best = [arm for arm in ordered if any(facts.cell == log.search.get("best") for facts in arm.trials)]
-        about = found_best or [arm for arm in contenders if any(facts.claimed for facts in arm.trials)]
-        others = [arm for arm in arms if any(facts.reference for facts in arm.trials)]
-        for one in [arm for arm in (about or contenders) if arm not in others][:1]:
-            rest = [arm for arm in (others or contenders) if arm is not one]
-            for other in sorted(rest, key=lambda arm: method_of(arm) == method_of(one))[:1]:  # another method first
-                gain = gains_over([p for p in pairs if {p.agent, p.other} == {one.label, other.label}], other.label)
-                if one.label in gain:
-                    ahead = (method_of(arm) for arm in ordered[: ordered.index(one)] if arm.first.control)
-                    names = _told_apart(one, other)
-                    answered.append(Answer(task, metric, one.label, other.label, gain[one.label], names, tuple(ahead)))
-    return answered
+    return [outcome for arms in by_task(log.arms()) if (outcome := _of_task(log, arms, comparisons))]
 
 
-def in_one_sentence(found: Sequence[Answer]) -> str:
+def _of_task(log: TrialRecords, arms: Sequence[Arm], comparisons: Sequence[Comparison]) -> Answer | None:
+    ordered = best_first(log, arms)
+    contenders = [arm for arm in ordered if not arm.first.control]
+    tuned = [arm for arm in ordered if any(facts.cell == log.search.get("best") for facts in arm.trials)]
+    claimed = [arm for arm in contenders if any(facts.claimed for facts in arm.trials)]
+    references = [arm for arm in arms if any(facts.reference for facts in arm.trials)]
+    about = next((arm for arm in tuned or claimed or contenders if arm not in references), None)
+    rivals = [arm for arm in references or contenders if arm is not about]
+    if (judged := deciding(log, arms)) is None or about is None or not rivals:
+        return None
+    other = min(rivals, key=lambda arm: method_of(arm) == method_of(about))  # another method first
+    metric, task, labels = judged[0], about.task, {about.label, other.label}
+    pair = [p for p in comparisons if (p.column, p.task) == (metric, task) and {p.agent, p.other} == labels]
+    if (gain := gains_over(pair, other.label).get(about.label)) is None:
+        return None
+    ahead = tuple(method_of(arm) for arm in ordered[: ordered.index(about)] if arm.first.control)
+    return Answer(task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
+
+
+def in_one_sentence(outcomes: Sequence[Answer]) -> str:
     """What a run says, and which controls do better than its best method; empty where it says nothing."""
-    controls = Counter(name for one in found for name in one.ahead)
+    controls = Counter(name for outcome in outcomes for name in outcome.ahead)
     ahead = ", ".join(f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items())
-    return _compared(found) + (
-        f". Controls that do better: {ahead if len(found) > 1 else ', '.join(controls)}" * bool(ahead)
-    )
+    if not controls:
+        return _compared(outcomes)
+    return f"{_compared(outcomes)}. Controls that do better: {ahead if len(outcomes) > 1 else ', '.join(controls)}"
 
 
-def _compared(found: Sequence[Answer]) -> str:
+def _compared(outcomes: Sequence[Answer]) -> str:
     """Of a few tasks in full, of many by counting them."""
-    if len(found) <= _IN_WORDS:
-        return "; ".join(f"{one.task}: {one.line}" if one.task else one.line for one in found)
-    better = sum(one.gain.separated and one.gain.mean > 0 for one in found)
-    worse = sum(one.gain.separated and one.gain.mean < 0 for one in found)
-    names = {one.methods for one in found}
+    if len(outcomes) <= _IN_WORDS:
+        return "; ".join(f"{outcome.task}: {outcome.line}" if outcome.task else outcome.line for outcome in outcomes)
+    better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
+    worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
+    names = {outcome.methods for outcome in outcomes}
     about, other = names.pop() if len(names) == 1 else ("the best method", "the one that it is compared with")
-    tasks, rest = count(len(found), "task"), len(found) - better - worse
+    tasks, rest = count(len(outcomes), "task"), len(outcomes) - better - worse
     if better + worse:
-        said = f"{about} is better than {other} on {better} of {tasks}, worse on {worse}, and not separated on {rest}"
+        sentence = (
+            f"{about} is better than {other} on {better} of {tasks}, worse on {worse}, and not separated on {rest}"
+        )
     else:
-        said = f"{about} and {other} are not separated on any of {tasks}"
-    if len(found) > _IN_NUMBERS or len({one.metric for one in found}) > 1:
-        return said
-    gains = ", ".join(f"{gain_text(asdict(one.gain))} ({one.task.rpartition('=')[2]})" for one in found)
-    return f"{said}; {found[0].metric} gained: {gains}"
+        sentence = f"{about} and {other} are not separated on any of {tasks}"
+    if len(outcomes) > _IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
+        return sentence
+    gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)
+    return f"{sentence}; {outcomes[0].metric} gained: {gains}"

@@ -1,4 +1,4 @@
-"""Cells that differ in one parameter, as ``Experiment.sweep`` makes them: panels, curves and places on an axis.
+"""Cells that differ in one parameter, as ``Experiment.sweep`` makes them: panels, curves and points on them.
 
 A figure draws them so, and a pivot table has a row for each curve of each panel.
 """
@@ -13,16 +13,17 @@ from typing import TYPE_CHECKING, Any
 
 from ..errors import BadParameter, did_you_mean
 from .cells import CellFacts, varied
+from .grouping import grouped
 from .records import Records
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["Families", "Place", "families", "pivot", "shown_value"]
+__all__ = ["Families", "Point", "families", "pivot", "shown_value"]
 
 
 @dataclass(frozen=True)
-class Place:
+class Point:
     """Where a cell belongs: its panel, its curve there, and its parameter's value; None if that does not vary."""
 
     panel: str
@@ -43,14 +44,14 @@ class Families:
         parameter: Name of the parameter alone.
         kind: "environment" or "agent".
         owner: Registered name of what has it, where that is one; else empty.
-        places: One for each cell.
+        points: One for each cell.
         values: The values that it takes, in order.
     """
 
     parameter: str
     kind: str
     owner: str
-    places: list[Place]
+    points: list[Point]
     values: list[Any]
 
     @property
@@ -70,20 +71,20 @@ def families(cells: Sequence[CellFacts], target: str) -> Families:
         BadParameter: There is no such parameter, or it takes one value only.
     """
     kind, owner, parameter = _meant(cells, target)
-    places = _places(cells, kind, owner, parameter)
-    of_family = _of_family(places, kind)
+    points = _points(cells, kind, owner, parameter)
+    of_family = _of_family(points, kind)
     if max(map(len, of_family.values()), default=0) < 2:
         only = sorted(set().union(*of_family.values())) if of_family else []
         raise BadParameter(_not_varied(cells, target, kind, parameter, only))
-    places = _joined(places) if kind == "environment" else places
-    fixed = {family for family, found in of_family.items() if len(found) < 2}
-    places = [p if p.family(kind) not in fixed else Place(*_names(p.facts), None, p.facts) for p in places]
-    values = {json.dumps(place.value): place.value for place in places if place.value is not None}
-    owners = {_name(place.facts, kind) for place in places if place.value is not None}
-    found = Families(parameter, kind, owners.pop() if len(owners) == 1 else "", places, list(values.values()))
-    if found.numeric:
-        found.values.sort()
-    return found
+    points = _joined(points) if kind == "environment" else points
+    fixed = {family for family, values in of_family.items() if len(values) < 2}
+    points = [p if p.family(kind) not in fixed else Point(*_names(p.facts), None, p.facts) for p in points]
+    values = {json.dumps(point.value): point.value for point in points if point.value is not None}
+    owners = {point.facts.name_of(kind) for point in points if point.value is not None}
+    sweep = Families(parameter, kind, owners.pop() if len(owners) == 1 else "", points, list(values.values()))
+    if sweep.numeric:
+        sweep.values.sort()
+    return sweep
 
 
 def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
@@ -102,27 +103,27 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     """
     import pandas as pd
 
-    found, column = families(log.cells, against), log.column(column)
+    sweep, column = families(log.cells, against), log.column(column)
     own = {}  # of agents that were not swept, and have one value
     if against.startswith("agent."):
-        own = {place.facts.cell: place.facts.agent_parameters.get(found.parameter) for place in found.places}
-        known = {json.dumps(value): value for value in (*found.values, *own.values()) if value is not None}
-        found = replace(found, values=list(known.values()))
-        if found.numeric:
-            found.values.sort()
-    names = found.values if found.numeric else [shown_value(value) for value in found.values]
+        own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
+        known = {json.dumps(value): value for value in (*sweep.values, *own.values()) if value is not None}
+        sweep = replace(sweep, values=list(known.values()))
+        if sweep.numeric:
+            sweep.values.sort()
+    names = sweep.values if sweep.numeric else [shown_value(value) for value in sweep.values]
     rows: dict[tuple[str, str], dict[Any, float]] = {}
-    for place in found.places:
-        if place.value is None and found.kind == "environment":
+    for point in sweep.points:
+        if point.value is None and sweep.kind == "environment":
             continue
-        _, values = log.evidence(place.facts, column, place.facts.checkpoint(at))
+        _, values = log.evidence(point.facts, column, point.facts.checkpoint(at))
         mean = float(values.mean()) if len(values) else math.nan
-        value = own.get(place.facts.cell, place.value)
-        here = names if value is None else [names[found.values.index(value)]]
-        row = rows.setdefault((place.panel, place.curve), {})
+        value = own.get(point.facts.cell, point.value)
+        here = names if value is None else [names[sweep.values.index(value)]]
+        row = rows.setdefault((point.panel, point.curve), {})
         if row.keys() & set(here):
             raise BadParameter(
-                f"{place.curve} was played twice with {against} = {here[0]}, in ways that no table can tell apart: "
+                f"{point.curve} was played twice with {against} = {here[0]}, in ways that no table can tell apart: "
                 "look at one run at a time"
             )
         row.update(dict.fromkeys(here, mean))
@@ -136,48 +137,32 @@ def shown_value(value: Any) -> str:
     return text if len(text) <= 24 else text[:20] + " ..."
 
 
-def _joined(places: Sequence[Place]) -> list[Place]:
+def _joined(points: Sequence[Point]) -> list[Point]:
     """Put an agent whose parameters change with the environment's value, as in a joint sweep, on one curve."""
-    groups: dict[tuple[str, str], list[Place]] = {}
-    for place in places:
-        groups.setdefault((place.panel, place.facts.agent_name), []).append(place)
-    joint = {
-        group
-        for group, found in groups.items()
-        if len({place.curve for place in found}) == len({json.dumps(place.value) for place in found}) == len(found) > 1
-    }
-    called = {group: _called([place.curve for place in groups[group]], group[1]) for group in joint}
-    return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in places]
+    groups = grouped(points, lambda point: (point.panel, point.facts.agent_name))
+    called = {}
+    for (panel, agent), members in groups.items():
+        curves, values = [point.curve for point in members], {json.dumps(point.value) for point in members}
+        if len(set(curves)) == len(values) == len(members) > 1:
+            called[panel, agent] = _called(curves, agent)
+    return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
 
 
-def _of_family(places: Sequence[Place], kind: str) -> dict[str, set[str]]:
+def _of_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
     """The values of a parameter, as JSON, within each family: it varies where one has two."""
-    found: dict[str, set[str]] = {}
-    for place in places:
-        if place.value is not None:
-            found.setdefault(place.family(kind), set()).add(json.dumps(place.value))
-    return found
+    groups = grouped((point for point in points if point.value is not None), lambda point: point.family(kind))
+    return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
 
 
 def _axes(cells: Sequence[CellFacts]) -> list[str]:
     """The parameters that make an axis, such as ``agent.c``: those that only differ from agent to agent do not."""
-    found = []
+    axes = []
     for target in varied(cells):
         kind, _, parameter = target.partition(".")
-        places = _places(cells, kind, "", parameter)
-        if any(len(values) > 1 for values in _of_family(places, kind).values()):
-            found.append(target)
-    return found
-
-
-def _name(facts: CellFacts, kind: str) -> str:
-    name: str = getattr(facts, f"{kind}_name")
-    return name
-
-
-def _parameters(facts: CellFacts, kind: str) -> Mapping[str, Any]:
-    given: Mapping[str, Any] = getattr(facts, f"{kind}_parameters")
-    return given
+        points = _points(cells, kind, "", parameter)
+        if any(len(values) > 1 for values in _of_family(points, kind).values()):
+            axes.append(target)
+    return axes
 
 
 def _names(facts: CellFacts) -> tuple[str, str]:
@@ -190,8 +175,9 @@ def _meant(cells: Sequence[CellFacts], target: str) -> tuple[str, str, str]:
     Raises:
         BadParameter: There is none.
     """
-    known = [f"{kind}.{name}" for kind in ("environment", "agent") for f in cells for name in _parameters(f, kind)]
-    owned = [f"{_name(f, kind)}.{n}" for kind in ("environment", "agent") for f in cells for n in _parameters(f, kind)]
+    every = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
+    known = [f"{kind}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
+    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
     if target not in known and target not in owned:
         axes = _axes(cells)
         raise BadParameter(
@@ -201,26 +187,24 @@ def _meant(cells: Sequence[CellFacts], target: str) -> tuple[str, str, str]:
     first, _, parameter = target.partition(".")
     if target in known:
         return first, "", parameter
-    return "environment" if any(_name(facts, "environment") == first for facts in cells) else "agent", first, parameter
+    return "environment" if any(facts.environment_name == first for facts in cells) else "agent", first, parameter
 
 
-def _places(cells: Sequence[CellFacts], kind: str, owner: str, parameter: str) -> list[Place]:
+def _points(cells: Sequence[CellFacts], kind: str, owner: str, parameter: str) -> list[Point]:
     """Where each cell belongs."""
-    groups: dict[str, list[CellFacts]] = {}
-    for facts in cells:
-        groups.setdefault(_name(facts, kind), []).append(facts)
+    groups = grouped(cells, lambda facts: facts.name_of(kind))
     apart = {name: _apart(alike, kind, parameter) for name, alike in groups.items() if owner in ("", name)}
     called = {name: _called([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
-    places = []
+    points = []
     for facts in cells:
-        name = _name(facts, kind)
-        value = _parameters(facts, kind).get(parameter) if name in apart else None
+        name = facts.name_of(kind)
+        value = facts.parameters_of(kind).get(parameter) if name in apart else None
         panel, curve = _names(facts)
         if value is not None:
             label = _label(called[name], facts, kind, apart[name])
             panel, curve = (label, curve) if kind == "environment" else (panel, label)
-        places.append(Place(panel, curve, value, facts))
-    return places
+        points.append(Point(panel, curve, value, facts))
+    return points
 
 
 def _apart(alike: Sequence[CellFacts], kind: str, parameter: str) -> dict[str, list[Any] | None]:
@@ -228,19 +212,20 @@ def _apart(alike: Sequence[CellFacts], kind: str, parameter: str) -> dict[str, l
 
     Of what changes in step with it, as in a joint sweep, all its values: it tells nothing apart.
     """
-    others = [_told(facts, kind) for facts in alike]
-    found: dict[str, list[Any] | None] = {}
-    for name in dict.fromkeys(name for one in others for name in one if name != parameter):
-        pairs = {(json.dumps(one.get(parameter)), json.dumps(one.get(name))) for one in others}
-        values = {json.dumps(one.get(name)): one.get(name) for one in others}
+    others = [_settings(facts, kind) for facts in alike]
+    apart: dict[str, list[Any] | None] = {}
+    for name in dict.fromkeys(name for settings in others for name in settings if name != parameter):
+        pairs = {(json.dumps(settings.get(parameter)), json.dumps(settings.get(name))) for settings in others}
+        values = {json.dumps(settings.get(name)): settings.get(name) for settings in others}
         if len(values) > 1:
             in_step = len(pairs) == len(values) == len({value for value, _ in pairs}) and name not in ("seed", "T")
-            found[name] = list(values.values()) if in_step else None
-    return found
+            apart[name] = list(values.values()) if in_step else None
+    return apart
 
 
-def _told(facts: CellFacts, kind: str) -> dict[str, Any]:
-    return {**_parameters(facts, kind), "seed": facts.seed, "T": facts.horizon}
+def _settings(facts: CellFacts, kind: str) -> dict[str, Any]:
+    """All that can tell two cells of one registered name apart."""
+    return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
 
 
 def _called(labels: Sequence[str], name: str) -> str:
@@ -251,15 +236,15 @@ def _called(labels: Sequence[str], name: str) -> str:
 
 def _label(name: str, facts: CellFacts, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
     """The name, and whatever tells cells of that name apart."""
-    given = _told(facts, kind)
-    inside = [f"{name}={shown_value(apart[name] or given[name])}" for name in given if name in apart]
+    settings = _settings(facts, kind)
+    inside = [f"{name}={shown_value(apart[name] or settings[name])}" for name in settings if name in apart]
     return f"{name}({', '.join(inside)})" if inside else name
 
 
 def _not_varied(cells: Sequence[CellFacts], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
     """Why there is no curve, and what to do."""
     elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
-    name = next(_name(facts, kind) for facts in cells if parameter in _parameters(facts, kind))
+    name = next(facts.name_of(kind) for facts in cells if parameter in facts.parameters_of(kind))
     vary = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
     much = f"is {values[0]} throughout" if len(values) == 1 else f"takes one value for each {kind}"
     much = much if values else "is null throughout"

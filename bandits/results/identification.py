@@ -1,4 +1,4 @@
-"""What agents found that look for the best arm: samples, errors, and the fewest samples that any agent needs."""
+"""Results of agents that look for the best arm: samples, errors, and the fewest samples that any agent needs."""
 
 from __future__ import annotations
 
@@ -51,17 +51,17 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
         values = {
             name: log.values(facts, name, t)[1] for name in ("samples", "answer", "wrong") if log.logs(facts, name)
         }
-        found = mean_interval(np.asarray(values["samples"], dtype=np.float64), level)
+        samples = mean_interval(np.asarray(values["samples"], dtype=np.float64), level)
         rows.append(
             {
                 "cell": facts.cell,
                 "environment": facts.environment,
                 "agent": facts.agent,
                 "t": t,
-                "replications": found.replications,
-                "samples": float(found.mean),
-                "low": float(found.low),
-                "high": float(found.high),
+                "replications": samples.replications,
+                "samples": float(samples.mean),
+                "low": float(samples.low),
+                "high": float(samples.high),
                 "wrong": float(np.mean(values["wrong"])) if "wrong" in values else float("nan"),
                 "undecided": float(np.mean(values["answer"] < 0)),
                 "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
@@ -72,10 +72,10 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     return pd.DataFrame(rows)
 
 
-def answer_tables(found: pd.DataFrame) -> list[TextTable]:
+def answer_tables(table: pd.DataFrame) -> list[TextTable]:
     """`answers` as one table for each environment, the fewest samples first."""
     tables = []
-    for environment, rows in found.groupby("environment", sort=False):
+    for environment, rows in table.groupby("environment", sort=False):
         rows = rows.sort_values("samples")
         bounds = ["-" if np.isnan(fewest) else number(fewest) for fewest in rows["fewest"]]
         title = f"{environment}   best arm, {int(rows['replications'].max()):,} replications"

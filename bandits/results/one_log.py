@@ -60,13 +60,13 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
     # the interval will use m - 1 degrees of freedom, but only n replays are independent
     few = stdtrit(n - 1, 0.975) / stdtrit(m - 1, 0.975) if n < m else 1.0
     error = by_half - by_half.mean(axis=0) + few * np.sqrt(learning * (share + 1 / n)) * luck
-    found: FloatArray = mean + np.sqrt(m) * error
-    return found
+    pseudo: FloatArray = mean + np.sqrt(m) * error
+    return pseudo
 
 
 def _in_groups(values: FloatArray, m: int) -> FloatArray:
     """Means of m groups of replications, or each replication in turn where there are fewer: (m, C), with mean 0."""
     n = len(values)
-    found = values[np.arange(m) % n] if n < m else np.stack([values[k::m].mean(axis=0) for k in range(m)])
-    centred: FloatArray = found - found.mean(axis=0)
+    means = values[np.arange(m) % n] if n < m else np.stack([values[k::m].mean(axis=0) for k in range(m)])
+    centred: FloatArray = means - means.mean(axis=0)
     return centred

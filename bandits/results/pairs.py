@@ -58,7 +58,7 @@ def compare(
     """
     import pandas as pd
 
-    return pd.DataFrame([found.as_row() for found in comparisons(log, at, column=column, alpha=alpha, level=level)])
+    return pd.DataFrame([pair.as_row() for pair in comparisons(log, at, column=column, alpha=alpha, level=level)])
 
 
 def comparisons(
@@ -75,7 +75,7 @@ def comparisons(
     Where an environment has more than ``most`` pairs, only those of its best agent are returned. They are corrected for
     all.
     """
-    found, finished = [], 0
+    pairs, finished = [], 0
     column = log.column(column)
     for environment, cells in by_environment(log.cells).items():
         t = _common_round(cells, at)
@@ -86,10 +86,10 @@ def comparisons(
         if most is not None and math.comb(len(samples), 2) > most:
             only = min(samples, key=lambda sample: cost_sign(column) * float(sample.values.mean())).agent
         horizon = max(facts.horizon for facts in cells)
-        found += compare_samples(
+        pairs += compare_samples(
             environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=only
         )
-    if not found:
+    if not pairs:
         alone = all(len(cells) < 2 for cells in by_environment(log.cells).values())
         two = "two agents" if alone else "two agents with finished replications"
         if not all(log.logs(facts, column) for facts in log.cells):
@@ -97,13 +97,13 @@ def comparisons(
         elif not alone and answering(log):
             two = "two agents that play to the end; compare those that stop with --column samples"
         raise NotLogged(f"nothing to compare: no environment has {two}" if alone or finished else log.why_empty())
-    return found
+    return pairs
 
 
 def best(log: Records, at: int | None = None, column: str | None = None) -> pd.DataFrame:
     """Return how likely each agent is the best on its environment, in two meanings of "best".
 
-    Agents that stop early have no place in a comparison of regret.
+    Agents that stop early take no part in a comparison of regret.
 
     Returns:
         Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
@@ -160,8 +160,8 @@ def _p_values(
         mine = settled[settled["environment"] == environment]
         return {frozenset((row.agent, row.other)): row.alpha * row.p / row.threshold for row in mine.itertuples()}
     samples = [_sample(log, facts, column, t) for facts in cells]
-    found = compare_samples(environment, samples, t=t, horizon=t, column=column, alpha=0.05, level=0.95, only=agent)
-    return {frozenset((one.agent, one.other)): one.p_holm for one in found}
+    pairs = compare_samples(environment, samples, t=t, horizon=t, column=column, alpha=0.05, level=0.95, only=agent)
+    return {frozenset((pair.agent, pair.other)): pair.p_holm for pair in pairs}
 
 
 def verdicts(log: Records) -> pd.DataFrame | None:
@@ -178,9 +178,9 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     everyone = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
     pairs, differences = pair_differences(everyone, design["column"], design["looks"][-1])
     shown = {facts.cell for facts in log.cells}
-    found = judge(differences, design["looks"], design["alpha"], design["margin"])
+    judged = judge(differences, design["looks"], design["alpha"], design["margin"])
     rows = []
-    for (first, second), verdict in zip(pairs, found, strict=True):
+    for (first, second), verdict in zip(pairs, judged, strict=True):
         if not {first.cell, second.cell} <= shown:
             continue
         turned = verdict.difference < 0
@@ -209,18 +209,18 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     Of a column where more is better, first minus second: less is better in what is returned.
     """
     pairs: list[tuple[CellFacts, CellFacts]] = []
-    found: list[FloatArray] = [np.empty((most, 0))]
+    differences: list[FloatArray] = [np.empty((most, 0))]
     sign = cost_sign(column)
     for cells in by_environment(log.cells).values():
         cells = _comparable(log, cells, column)
-        replications, found_here = common_values(log, cells, column, cells[0].horizon)
+        replications, played = common_values(log, cells, column, cells[0].horizon)
         if (finished := int((replications < most).sum())) < most:
             raise NotLogged(f"{cells[0].environment}: {finished} of {most} replications are finished by all agents")
-        values = sign * found_here[:most]
+        values = sign * played[:most]
         for i, j in combinations(range(len(cells)), 2):
             pairs.append((cells[i], cells[j]))
-            found.append(gaps(values[:, [i]], values[:, [j]]))
-    return pairs, np.concatenate(found, axis=1)
+            differences.append(gaps(values[:, [i]], values[:, [j]]))
+    return pairs, np.concatenate(differences, axis=1)
 
 
 def _comparable(log: Records, cells: list[CellFacts], column: str) -> list[CellFacts]:
@@ -230,11 +230,11 @@ def _comparable(log: Records, cells: list[CellFacts], column: str) -> list[CellF
     messages.
     """
     if column in SENT:
-        kept = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
+        alike = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
     else:
         stops = {facts.cell for facts in answering(log, cells)} if column in ("regret", "reward") else set[str]()
-        kept = [facts for facts in cells if facts.cell not in stops]
-    return kept or cells
+        alike = [facts for facts in cells if facts.cell not in stops]
+    return alike or cells
 
 
 def common_values(log: Records, cells: Sequence[CellFacts], column: str, t: int) -> tuple[IntArray, FloatArray]:

@@ -158,8 +158,8 @@ class Records:
         j = slice(None) if at is None else [facts.position(at)]
         halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
-        found = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
-        return np.arange(len(found)), found if at is None else found[:, 0]
+        pseudo = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
+        return np.arange(len(pseudo)), pseudo if at is None else pseudo[:, 0]
 
     def replays_log(self, facts: CellFacts, column: str = "reward") -> bool:
         """Whether the rewards of a cell come from one log, so that more replications are no more data."""
@@ -171,9 +171,9 @@ class Records:
         _check_quantity(column)
         if self.replays_log(facts, column):
             _, values = self.values(facts, column)
-            found = mean_interval(self.evidence(facts, column)[1])
+            interval = mean_interval(self.evidence(facts, column)[1])
             sd = values.std(axis=0, ddof=1) if len(values) > 1 else np.full(facts.checkpoints.size, np.nan)
-            return Curve(facts.checkpoints, found.mean, found.high - found.mean, sd, len(values))
+            return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
         outline = self._outline(facts, column)
         n, sd = len(outline.last), outline.sd[:-1]
         half = half_width(sd, n)
@@ -226,13 +226,13 @@ class Records:
         """
         j = facts.position(at)
         try:
-            found = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
+            plays = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
         except NotLogged:
             raise NotLogged(
                 "the run did not record how often each arm was played: run it again with --pulls "
                 "(in Python: extras=('pulls',))"
             ) from None
-        return np.concatenate(found) if found else np.empty((0, 0), dtype=np.int64)
+        return np.concatenate(plays) if plays else np.empty((0, 0), dtype=np.int64)
 
     def _outline(self, facts: CellFacts, column: str) -> Outline:
         """Like that of the reader, and empty where only other cells have the column."""
@@ -274,6 +274,6 @@ def band_of(t: IntArray, values: FloatArray, kind: BandKind = "t", level: float 
     elif kind == "median":
         (middle,), (low, high) = quantiles(values, (0.5,)), quantile_interval(values, 0.5, level)
     else:
-        found = mean_interval(values, level, kind)
-        middle, low, high = found.mean, found.low, found.high
+        interval = mean_interval(values, level, kind)
+        middle, low, high = interval.mean, interval.low, interval.high
     return Band(t, middle, low, high, kind, level, len(values))

@@ -11,14 +11,7 @@ from ..errors import BadParameter, UnknownName
 from ..numerics.arrays import FloatArray
 from ..registry import lookup
 from ..statistics.comparison import cost_sign
-from ..statistics.intervals import (
-    Interval,
-    Method,
-    check_level,
-    efficient,
-    log_slopes,
-    mean_interval,
-)
+from ..statistics.intervals import Interval, Method, check_level, efficient, log_slopes, mean_interval
 from ..store.outline import last_decades
 from .cells import CellFacts, by_environment
 from .records import Records
@@ -44,10 +37,11 @@ def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.Da
     return pd.DataFrame(list(rows), columns=columns.split() if isinstance(columns, str) else list(columns))
 
 
-def _over_bound(found: Interval, bound: float) -> tuple[float, float, float]:
+def _over_bound(interval: Interval, bound: float) -> dict[str, float]:
     """Mean and interval in units of the bound; NaN where there is none."""
     unit = bound if bound > 0 else NAN
-    return float(found.mean) / unit, float(found.low) / unit, float(found.high) / unit
+    ends = {"ratio": interval.mean, "ratio_low": interval.low, "ratio_high": interval.high}
+    return {name: float(value) / unit for name, value in ends.items()}
 
 
 def summary(
@@ -78,31 +72,22 @@ def summary(
     column = log.column(column)
     for facts in log.cells:
         t = facts.checkpoint(at)
-        _, values = log.values(facts, column, t)
-        evidence = log.evidence(facts, column, t)[1] if log.replays_log(facts, column) or facts.block > 1 else values
-        if not (len(values) or log.logs(facts, column)):  # others do
-            evidence = values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
-        elif column in SENT and why_uncounted(facts, values) is not None:
-            evidence = values = np.full_like(values, NAN)
-        found = mean_interval(evidence, level, method)
+        values, interval = _mean(log, facts, column, t, level, method)
         known = facts.bound if column == "regret" else None
-        bound = NAN if known is None else float(known.at(np.array([t]))[0])
-        ratio, ratio_low, ratio_high = _over_bound(found, bound)
+        bound = NAN if known is None else facts.bound_at(t)
         rows.append(
             _named(facts)
             | {
                 "t": t,
                 "replications": facts.block * len(values),
-                column: float(found.mean),
-                "low": float(found.low),
-                "high": float(found.high),
+                column: float(interval.mean),
+                "low": float(interval.low),
+                "high": float(interval.high),
                 "sd": _sd(log, facts, column, t, values),
                 "median": float(np.median(values)) if len(values) else NAN,
                 "bound": bound,
                 "bound_name": None if known is None else known.name,
-                "ratio": ratio,
-                "ratio_low": ratio_low,
-                "ratio_high": ratio_high,
+                **_over_bound(interval, bound),
                 "run_steps_per_s": facts.horizon / facts.seconds,
                 "failure": failures[facts.cell][1] if facts.cell in failures else None,
             }
@@ -112,6 +97,19 @@ def summary(
         "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s",
     )
     return frame(rows, [*before.split(), column, *after.split(), *(["failure"] if failures else [])])
+
+
+def _mean(
+    log: Records, facts: CellFacts, column: str, t: int, level: float, method: Method = "t"
+) -> tuple[FloatArray, Interval]:
+    """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
+    values = log.values(facts, column, t)[1]
+    evidence = log.evidence(facts, column, t)[1] if log.replays_log(facts, column) or facts.block > 1 else values
+    if not (len(values) or log.logs(facts, column)):  # others do
+        evidence = values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
+    elif column in SENT and why_uncounted(facts, values) is not None:
+        evidence = values = np.full_like(values, NAN)
+    return values, mean_interval(evidence, level, method)
 
 
 def _sd(log: Records, facts: CellFacts, column: str, t: int, values: FloatArray) -> float:
@@ -194,24 +192,21 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
     rows = []
     for facts in log.cells:
         t = facts.checkpoints[last_decades(facts.checkpoints, decades)]
-        found = log.growth(facts, decades, level)
+        interval = log.growth(facts, decades, level)
         known = None if facts.bound is None else facts.bound.at(t)[None, :]
         bound = NAN if known is None else float(log_slopes(t, known)[0])
-        ratio, ratio_low, ratio_high = _over_bound(found, bound)
         rows.append(
             _named(facts)
             | {
                 "first_t": int(t[0]),
                 "last_t": int(t[-1]),
                 "checkpoints": t.size,
-                "replications": facts.block * found.replications,
-                "slope": float(found.mean),
-                "low": float(found.low),
-                "high": float(found.high),
+                "replications": facts.block * interval.replications,
+                "slope": float(interval.mean),
+                "low": float(interval.low),
+                "high": float(interval.high),
                 "bound_slope": bound,
-                "ratio": ratio,
-                "ratio_low": ratio_low,
-                "ratio_high": ratio_high,
+                **_over_bound(interval, bound),
             }
         )
     return frame(
@@ -250,12 +245,12 @@ def pareto(
             if cost == "seconds":
                 row |= {cost: facts.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
                 continue
-            values = log.values(facts, cost, t)[1]
-            if cost in SENT and why_uncounted(facts, values) is not None:
-                values = np.full_like(values, np.nan)
-            grouped = log.replays_log(facts, cost) or facts.block > 1
-            found = mean_interval(log.evidence(facts, cost, t)[1] if grouped else values, level)
-            row |= {cost: float(found.mean), f"{cost}_low": float(found.low), f"{cost}_high": float(found.high)}
+            values, interval = _mean(log, facts, cost, t, level)
+            row |= {
+                cost: float(interval.mean),
+                f"{cost}_low": float(interval.low),
+                f"{cost}_high": float(interval.high),
+            }
             row["replications"] = facts.block * len(values)
         rows.append(row)
     signs = np.array([cost_sign(x), cost_sign(y)])

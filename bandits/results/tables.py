@@ -88,8 +88,8 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 def summary_notes(summary: pd.DataFrame, cells: Sequence[CellFacts]) -> list[str]:
     """What to know when reading the summary: what the intervals mean, and agents whose regret is too good."""
     bounded = " The bound is asymptotic: at finite T, regret can be lower." * bool(summary["bound"].notna().any())
-    said = f"Intervals are for the mean over replications (Student's t).{bounded}"
-    return [said, *environment_notes(cells), *too_good(summary, cells)]
+    line = f"Intervals are for the mean over replications (Student's t).{bounded}"
+    return [line, *environment_notes(cells), *too_good(summary, cells)]
 
 
 def environment_notes(cells: Sequence[CellFacts]) -> list[str]:
@@ -103,11 +103,11 @@ def too_good(summary: pd.DataFrame, cells: Sequence[CellFacts]) -> list[str]:
         return []
     perfect = set(summary[(summary["regret"] == 0) & (summary["bound"] != 0)]["cell"])
     agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
-    said = (
+    line = (
         f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "
         "that arm is the best. To check, run with --shuffle-arms (in Python: shuffle_arms=True)."
     )
-    return [said] if agents else []
+    return [line] if agents else []
 
 
 def _is_oracle(facts: CellFacts) -> bool:

@@ -25,6 +25,8 @@ from ..errors import BadParameter, NotLogged, did_you_mean
 from ..store.run_folder import RunFolder, why_empty
 from . import trial_summaries
 from .arms import LISTS, TrialFacts, inside
+from .cells import seconds_each
+from .grouping import grouped
 from .trial_records import TrialRecords
 
 if TYPE_CHECKING:
@@ -50,9 +52,7 @@ class NeuralLog(TrialRecords):
 
         Titles stay; and so do all labels where there is one trial only, or short ones would not be unique.
         """
-        named: dict[str, list[TrialFacts]] = {}
-        for facts in self.trials:
-            named.setdefault(facts.trial_name, []).append(facts)
+        named = grouped(self.trials, lambda facts: facts.trial_name)
         short, shared = {}, []
         for name, alike in named.items():
             first = alike[0].parameters
@@ -92,8 +92,8 @@ class NeuralLog(TrialRecords):
         for name in trials:
             if name not in known:
                 raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known)}")
-        kept = [f for f in self.cells if f.kind != "trial" or {f.trial, f.trial_name} & set(trials)]
-        return replace(self, cells=kept)
+        chosen = [f for f in self.cells if f.kind != "trial" or {f.trial, f.trial_name} & set(trials)]
+        return replace(self, cells=chosen)
 
     def tensors(self, trial: str, name: str) -> dict[int, NDArray[np.float64]]:
         """Return a tensor that the run saved, by replication.
@@ -107,43 +107,42 @@ class NeuralLog(TrialRecords):
             NotLogged: The trial did not save this tensor.
         """
         facts = self._called(trial)
-        kept = self.kept(facts)
-        if name not in kept:
-            raise NotLogged(f"{facts.trial} has no tensor '{name}'.{did_you_mean(name, kept)} It has: {sorted(kept)}")
-        return kept[name]
+        saved = self.kept(facts)
+        if name not in saved:
+            raise NotLogged(f"{facts.trial} has no tensor '{name}'.{did_you_mean(name, saved)} It has: {sorted(saved)}")
+        return saved[name]
 
     def kept(self, facts: TrialFacts) -> dict[str, dict[int, NDArray[np.float64]]]:
         """Return all tensors that a trial saved, but for texts: by name, then by replication."""
-        found: dict[str, dict[int, NDArray[np.float64]]] = {}
+        tensors: dict[str, dict[int, NDArray[np.float64]]] = {}
         for row in self._saved(facts):
             if row.get("words") is None:
                 tensor = np.array(row["values"], dtype=np.float64).reshape(row["shape"])
-                found.setdefault(row["name"], {})[row["replication"]] = tensor
-        return found
+                tensors.setdefault(row["name"], {})[row["replication"]] = tensor
+        return tensors
 
     def texts(self, facts: TrialFacts) -> dict[str, dict[int, list[tuple[str, float]]]]:
         """Return all texts that a trial saved, as words with a number each: by name, then by replication."""
-        found: dict[str, dict[int, list[tuple[str, float]]]] = {}
+        texts: dict[str, dict[int, list[tuple[str, float]]]] = {}
         for row in self._saved(facts):
             if row.get("words") is not None:
                 text = list(zip(row["words"], row["values"], strict=True))
-                found.setdefault(row["name"], {})[row["replication"]] = text
-        return found
+                texts.setdefault(row["name"], {})[row["replication"]] = text
+        return texts
 
     def _saved(self, facts: TrialFacts) -> Iterator[dict[str, Any]]:
-        folder = next(folder for folder in self.folders if folder.place == facts.run)
-        for table in folder.tensors(facts.cell):
+        for table in self._folder_of(facts).tensors(facts.cell):
             yield from table.to_pylist()
 
     def _called(self, trial: str) -> TrialFacts:
-        found = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]
-        found = found or [facts for facts in self.trials if trial == facts.trial_name]
-        if len(found) != 1:
+        named = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]
+        named = named or [facts for facts in self.trials if trial == facts.trial_name]
+        if len(named) != 1:
             known = [facts.trial for facts in self.trials]
             raise BadParameter(
-                f"{len(found)} trials are called '{trial}'.{did_you_mean(trial, known)} There are: {known}"
+                f"{len(named)} trials are called '{trial}'.{did_you_mean(trial, known)} There are: {known}"
             )
-        return found[0]
+        return named[0]
 
     def verdicts(self) -> None:
         """Return None: a neural run has a fixed number of replications."""
@@ -164,10 +163,8 @@ def open_log(folders: Sequence[RunFolder], skip_damaged: bool = False) -> Neural
     for folder in folders:
         timing = folder.facts()["timing"]
         for row in folder.cells().to_pylist():
-            spent = timing.get(row["cell"], {})
-            seconds = spent["seconds"] / spent["replications"] if spent.get("replications") else float("nan")
             row["parameters"] = json.loads(row["parameters"])
             row.update({name: tuple(row.get(name) or ()) for name in LISTS})
             row.update({name: bool(row.get(name)) for name in ("control", "reference", "claimed")})
-            cells.append(TrialFacts(**row, seconds=seconds, run=folder.place))
+            cells.append(TrialFacts(**row, seconds=seconds_each(timing, row["cell"]), run=folder.place))
     return NeuralLog(cells, list(folders), skip_damaged)

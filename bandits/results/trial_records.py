@@ -57,9 +57,11 @@ class TrialRecords:
             self._read[key] = self._rows(facts)
         return self._read[key]
 
+    def _folder_of(self, facts: TrialFacts) -> RunFolder:
+        return next(folder for folder in self.folders if folder.place == facts.run)
+
     def _rows(self, facts: TrialFacts) -> pa.Table:
-        folder = next(folder for folder in self.folders if folder.place == facts.run)
-        tables = []
+        folder, tables = self._folder_of(facts), []
         for part in folder.unopened_parts(facts.cell):
             try:
                 tables.append(folder.read_part(part).replace_schema_metadata(None))
@@ -82,7 +84,7 @@ class TrialRecords:
         rows = self.rows(facts)
         mine = rows.filter(pc.equal(rows["metric"], metric))
         if not mine.num_rows:
-            known = sorted(set(rows["metric"].to_pylist()))
+            known = self.metrics(facts)
             raise NotLogged(f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
         if at is not None:
             mine = mine.filter(pc.equal(mine["step"], at))
@@ -113,17 +115,15 @@ class TrialRecords:
             NotLogged: No trial of the arm has the metric, or not at that step.
         """
         having = [facts for facts in arm.trials if metric in self.metrics(facts)] or [arm.first]
-        read = [(facts, *self.values(facts, metric, at)) for facts in having]
-        step = max(one[1] for one in read)
-        replications = np.concatenate([one[2] for one in read])
-        values = np.concatenate([one[3] for one in read])
+        steps, numbers, of_trials = zip(*(self.values(facts, metric, at) for facts in having), strict=True)
+        step, replications, values = max(steps), np.concatenate(numbers), np.concatenate(of_trials)
         if not arm.first.crossed:
             return Values(step, replications, values)
         items = replications % arm.first.items if arm.first.items else replications
         if not (arm.first.pooled or arm.first.networks):
             return Values(step, replications, values, items)
         known = sorted({facts.network for facts in self.trials})
-        networks = np.concatenate([np.full(len(one[2]), known.index(one[0].network)) for one in read])
+        networks = np.repeat([known.index(facts.network) for facts in having], list(map(len, numbers)))
         if arm.first.networks:
             networks = networks * arm.first.networks + replications % arm.first.networks
         return Values(step, replications, values, items, networks)

@@ -1,4 +1,4 @@
-"""What `NeuralLog` answers: means of arms, comparisons of arms, and the best of several."""
+"""Tables of a `NeuralLog`: means of arms, comparisons of arms, and the best of several."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-__all__ = ["best", "comparisons", "direction", "ranked", "summary"]
+__all__ = ["best", "comparisons", "deciding", "direction", "ranked", "summary"]
 
 _COLUMNS = ["cell", "trial", "task", "metric", "step", "replications", "items", "networks", "mean", "low", "high"]
 _COLUMNS += ["sd", "median", "shared", "count", "seconds"]
@@ -53,25 +53,24 @@ def summary(
     """
     import pandas as pd
 
-    found, lacking, arms = [], None, log.arms()
+    rows, lacking, arms = [], None, log.arms()
     counts = _counts(log, arms)
-    if metric is not None:
-        _known(metric, sorted({one for arm in arms for one in _metrics(log, arm)}))
+    _known(metric, _metrics(log, *arms))
     for arm in arms:
-        for one in _metrics(log, arm):
-            if metric not in (None, one):
+        for name in _metrics(log, arm):
+            if metric not in (None, name):
                 continue
             try:
-                values = log.arm_values(arm, one, at)
+                values = log.arm_values(arm, name, at)
             except NotLogged as error:
                 lacking = error
                 continue
-            row = {"cell": arm.first.cell, "trial": arm.label, "task": arm.task, "metric": one, "step": values.step}
+            row = {"cell": arm.first.cell, "trial": arm.label, "task": arm.task, "metric": name, "step": values.step}
             row |= values.summary(level, method)
-            found.append(row | {"count": one in counts, "seconds": arm.seconds})
-    if lacking is not None and not found:
+            rows.append(row | {"count": name in counts, "seconds": arm.seconds})
+    if lacking is not None and not rows:
         raise NotLogged(f"nothing was logged at step {at}") from lacking
-    return pd.DataFrame(found, columns=_COLUMNS)
+    return pd.DataFrame(rows, columns=_COLUMNS)
 
 
 def compare(
@@ -110,8 +109,8 @@ def compare(
     """
     import pandas as pd
 
-    found = comparisons(log, metric, at, against=against, alpha=alpha, level=level)
-    return pd.DataFrame([one.as_row() for one in found])
+    pairs = comparisons(log, metric, at, against=against, alpha=alpha, level=level)
+    return pd.DataFrame([pair.as_row() for pair in pairs])
 
 
 def comparisons(
@@ -132,16 +131,16 @@ def comparisons(
     if metric in counts:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
     chosen = references(arms, against)
-    found: list[Comparison] = []
-    for one in [name for name in every if name not in counts] if metric is None else [metric]:
+    pairs: list[Comparison] = []
+    for compared in [name for name in every if name not in counts] if metric is None else [metric]:
         for asked in dict.fromkeys(arm.first.asked for arm in arms):
-            here = [i for i, arm in enumerate(arms) if arm.first.asked == asked and one in logged[i]]
+            here = [i for i, arm in enumerate(arms) if arm.first.asked == asked and compared in logged[i]]
             reference = next((arms[i].label for i in here if i in chosen), None)
             if len(here) > 1 and not (chosen and reference is None):
-                found += _family(log, [arms[i] for i in here], one, at, reference, alpha, level)
-    if not found:
+                pairs += _family(log, [arms[i] for i in here], compared, at, reference, alpha, level)
+    if not pairs:
         raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
-    return found
+    return pairs
 
 
 def _family(
@@ -150,22 +149,22 @@ def _family(
     """The arms of one task by one metric."""
     values = [log.arm_values(arm, metric, at) for arm in arms]
     better = direction(metric, arms)
-    last = max(one.step for one in values)
+    last = max(logged.step for logged in values)
     task = arms[0].task
-    found = compare_samples(
+    pairs = compare_samples(
         f"{metric}, {task}" if task else metric,
-        [one.sample(arm.label, arm.first.seed) for arm, one in zip(arms, values, strict=True)],
+        [logged.sample(arm.label, arm.first.seed) for arm, logged in zip(arms, values, strict=True)],
         t=last,
         horizon=last,
         column=metric,
         alpha=alpha,
         level=level,
         larger_is_better=better == "larger",
-        when=f"step {last}" if len({one.step for one in values}) == 1 else "the last step",
+        when=f"step {last}" if len({logged.step for logged in values}) == 1 else "the last step",
         judged=better is not None,
         against=against,
     )
-    return [replace(one, task=task) for one in found]
+    return [replace(pair, task=task) for pair in pairs]
 
 
 def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None = None) -> pd.DataFrame:
@@ -187,7 +186,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
         BadParameter: No trial has such a parameter, or nobody says which way is better.
     """
     arms = log.arms()
-    _known(metric, sorted({one for arm in arms for one in _metrics(log, arm)}))
+    _known(metric, _metrics(log, *arms))
     better = direction(metric, arms)
     if better is None:
         raise BadParameter(f"nobody says whether more or less {metric} is better: name it in larger_is_better or so")
@@ -209,8 +208,14 @@ def ranked(log: TrialRecords, arms: Sequence[Arm]) -> list[str]:
     headline = [name for arm in arms for name in arm.first.headline]
     judged = [name for arm in arms for name in (*arm.first.larger_is_better, *arm.first.smaller_is_better)]
     order = {name: i for i, name in enumerate(dict.fromkeys((*sought, *headline, *_WELL_KNOWN, *judged)))}
-    logged = {metric for arm in arms for metric in _metrics(log, arm)}
+    logged = set(_metrics(log, *arms))
     return sorted(logged - _counts(log, arms), key=lambda name: (order.get(name, len(order)), name))
+
+
+def deciding(log: TrialRecords, arms: Sequence[Arm]) -> tuple[str, str] | None:
+    """The most telling metric of a task and its `direction`; None where nobody says which way is better."""
+    metric = next(iter(ranked(log, arms)), "")
+    return (metric, way) if (way := direction(metric, arms)) else None
 
 
 def direction(metric: str, arms: Sequence[Arm]) -> str | None:
@@ -225,8 +230,8 @@ def _counts(log: TrialRecords, arms: Sequence[Arm]) -> set[str]:
     return {name for arm in arms for name in arm.first.counts} - {log.search.get("metric")}
 
 
-def _metrics(log: TrialRecords, arm: Arm) -> list[str]:
-    return sorted({metric for facts in arm.trials for metric in log.metrics(facts)})
+def _metrics(log: TrialRecords, *arms: Arm) -> list[str]:
+    return sorted({metric for arm in arms for facts in arm.trials for metric in log.metrics(facts)})
 
 
 def _known(metric: str | None, every: Sequence[str]) -> None:

@@ -1,6 +1,6 @@
 """Intervals for a mean over items that several networks were tried on, such as images and models of different seeds.
 
-Two answers for one image are alike, and so are two answers of one network: the replications of such a study are not
+Two results for one image are alike, and so are two results of one network: the replications of such a study are not
 independent, and an interval that takes them for it is too short. Items and networks are crossed here, every network on
 every item, and both are samples of more. The *pigeonhole bootstrap* (Owen 2007) draws items and networks, each with
 replacement and independently of each other; a cell counts as often as its item was drawn times its network was.

@@ -124,14 +124,14 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
         p = max(2 * float(ndtr(-abs(_score(first, second, 0.0)))), _exact(first, second))
         low, high = _score_ends(first, second, -float(ndtri(tail)))
     else:
-        parts = [one.spread**2 / one.n for one in (first, second)]
+        parts = [group.spread**2 / group.n for group in (first, second)]
         error = math.sqrt(sum(parts))
         if min(first.n, second.n) < 2 or math.isnan(error):
             return Difference(gap, math.nan, math.nan, math.nan)
         if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # each has one value: a permutation test
             p = min(2 / float(comb(first.n + second.n, first.n)), 1.0) if gap else 1.0
             return Difference(gap, gap, gap, p)
-        freedom = error**4 / sum(part**2 / (one.n - 1) for part, one in zip(parts, (first, second), strict=True))
+        freedom = error**4 / sum(part**2 / (group.n - 1) for part, group in zip(parts, (first, second), strict=True))
         half = -float(stdtrit(freedom, tail)) * error
         p, low, high = 2 * float(stdtr(freedom, -abs(gap) / error)), gap - half, gap + half
     if groups > 2:
@@ -145,7 +145,7 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
 
 def _exact(first: Group, second: Group) -> float:
     """P-value of Fisher's exact test if a group is expected to have less than one yes or no, else 0."""
-    yes = [round(one.n * one.mean) for one in (first, second)]
+    yes = [round(group.n * group.mean) for group in (first, second)]
     no = [first.n - yes[0], second.n - yes[1]]
     if min(first.n, second.n) * min(sum(yes), sum(no)) >= LEAST_EXPECTED * (first.n + second.n):
         return 0.0
@@ -207,29 +207,29 @@ def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
     """
     from scipy.special import betainc, betaincinv, ndtr, stdtr, stdtrit
 
-    if any(one.sd is not None and (one.n < 3 or math.isnan(one.sd)) for one in groups):
+    if any(group.sd is not None and (group.n < 3 or math.isnan(group.sd)) for group in groups):
         unknown = np.full(len(groups), np.nan)
         return unknown, unknown
     at = ndtr(np.linspace(-7, 7, min(401, max(25, 4000 // len(groups)))))
-    least = 1e-12 * max(abs(one.mean) for one in groups) or 1e-300
+    least = 1e-12 * max(abs(group.mean) for group in groups) or 1e-300
 
-    def error(one: Group) -> float:
-        return max(one.spread / math.sqrt(one.n), least)
+    def error(group: Group) -> float:
+        return max(group.spread / math.sqrt(group.n), least)
 
-    def counts(one: Group) -> tuple[float, float]:
-        return 1 + one.n * one.mean, 1 + one.n * (1 - one.mean)
+    def counts(group: Group) -> tuple[float, float]:
+        return 1 + group.n * group.mean, 1 + group.n * (1 - group.mean)
 
     x = np.concatenate(
         [
-            betaincinv(*counts(one), at) if one.sd is None else one.mean + error(one) * stdtrit(one.n - 1, at)
-            for one in groups
+            betaincinv(*counts(group), at) if group.sd is None else group.mean + error(group) * stdtrit(group.n - 1, at)
+            for group in groups
         ]
     )
     x.sort()
     below = np.array(
         [
-            betainc(*counts(one), x) if one.sd is None else stdtr(one.n - 1, (x - one.mean) / error(one))
-            for one in groups
+            betainc(*counts(group), x) if group.sd is None else stdtr(group.n - 1, (x - group.mean) / error(group))
+            for group in groups
         ]
     )
     all_below = below.prod(axis=0)

@@ -45,5 +45,5 @@ class Holdout:
         """What may be known of values on the test set, given the same on the training data: any shape."""
         known, hidden = np.asarray(training, dtype=np.float64), np.asarray(test, dtype=np.float64)
         first, second = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
-        answer: FloatArray = np.where(np.abs(known - hidden) < self._threshold + first, known, hidden + second)
-        return answer
+        reply: FloatArray = np.where(np.abs(known - hidden) < self._threshold + first, known, hidden + second)
+        return reply

@@ -123,14 +123,14 @@ def _studentised(
     centred = (values - mean).reshape(n, -1)
     centred[:, np.ptp(values.reshape(n, -1), axis=0) == 0] = 0.0  # the mean of equal values is rounded
     size = np.abs(centred).max(axis=0)
-    found = []
+    chunks = []
     for counts in bootstrap_counts(n, resamples, seed):
         shift = counts @ centred / n
         variance = np.maximum(counts @ centred**2 / n - shift**2, 0.0) / (n - 1)
         unbounded = np.where(np.abs(shift) > 1e-9 * size, np.copysign(np.inf, shift), 0.0)
         with np.errstate(invalid="ignore", divide="ignore"):
-            found.append(np.where(variance <= 1e-18 * size**2, unbounded, shift / np.sqrt(variance)))
-    ratios = np.sort(np.concatenate(found), axis=0)
+            chunks.append(np.where(variance <= 1e-18 * size**2, unbounded, shift / np.sqrt(variance)))
+    ratios = np.sort(np.concatenate(chunks), axis=0)
     rank = int((resamples + 1) * (1 - level) / 2 + 1e-9)
     low, high = np.stack([ratios[rank - 1], ratios[-rank]]).reshape(2, *values.shape[1:])
     return low, high
@@ -150,8 +150,8 @@ def quantiles(values: FloatArray, at: tuple[float, ...] = (0.05, 0.5, 0.95)) -> 
     """Quantiles over replications, (Q, ...): how single replications spread, not how well the mean is known."""
     if len(values) == 0:
         return np.full((len(at), *values.shape[1:]), np.nan)
-    found: FloatArray = np.quantile(values, at, axis=0)
-    return found
+    ends: FloatArray = np.quantile(values, at, axis=0)
+    return ends
 
 
 def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) -> tuple[FloatArray, FloatArray]:
@@ -248,8 +248,8 @@ def efficient(points: FloatArray) -> NDArray[np.bool_]:
     no_worse = np.all(points[None, :, :] <= points[:, None, :], axis=2)
     better = np.any(points[None, :, :] < points[:, None, :], axis=2)
     beaten = np.any(no_worse & better, axis=1)
-    found: NDArray[np.bool_] = ~(beaten | np.isnan(points).any(axis=1))
-    return found
+    unbeaten: NDArray[np.bool_] = ~(beaten | np.isnan(points).any(axis=1))
+    return unbeaten
 
 
 def check_level(level: float, name: str = "level") -> float:

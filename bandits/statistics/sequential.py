@@ -113,25 +113,25 @@ def judge(differences: FloatArray, looks: Sequence[int], alpha: float = 0.05, ma
     separated = 0
     for k, n in enumerate(looks, start=1):
         level = spent * look_share(k)
-        found = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # of each pair: mean, low, high, p
-        p = [row[-1] for row in found]
+        tests = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # of each pair: mean, low, high, p
+        p = [row[-1] for row in tests]
         still_open = [j for j in sorted(range(m), key=p.__getitem__) if j not in settled]
         while still_open and p[still_open[0]] <= level / (m - separated):
             j = still_open.pop(0)
-            settled[j] = _verdict("separated", k, n, found[j], level / (m - separated))
+            settled[j] = _verdict("separated", k, n, tests[j], level / (m - separated))
             separated += 1
         threshold = level / max(m - separated, 1)
         for j in still_open:
-            _, low, high, _ = found[j]
+            _, low, high, _ = tests[j]
             if margin > 0 and -margin <= low and high <= margin:
-                settled[j] = _verdict("equivalent", k, n, found[j], threshold)
+                settled[j] = _verdict("equivalent", k, n, tests[j], threshold)
             elif n == looks[-1]:
-                latest[j] = _verdict("open" if differences[:n, j].any() else "same", k, n, found[j], threshold)
+                latest[j] = _verdict("open" if differences[:n, j].any() else "same", k, n, tests[j], threshold)
         if len(settled) == m:
             break
     return [settled[j] if j in settled else latest[j] for j in range(m)]
 
 
-def _verdict(state: State, look: int, replications: int, found: list[float], threshold: float) -> Verdict:
-    difference, low, high, p = found
+def _verdict(state: State, look: int, replications: int, test: list[float], threshold: float) -> Verdict:
+    difference, low, high, p = test
     return Verdict(state, look, replications, difference, low, high, p, threshold)

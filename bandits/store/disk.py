@@ -1,6 +1,6 @@
 """Files on a disk of this machine that survive a power loss.
 
-A file is written beside its place, its data is flushed to the disk, and only then does it get its name: a name never
+A file is written under another name, its data is flushed to the disk, and only then does it get its own: a name never
 stands for less than the whole file. New names themselves are safe after `Disk.settle`, which costs one flush for each
 folder, not for each file.
 """

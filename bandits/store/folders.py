@@ -189,22 +189,22 @@ def reason(error: BaseException) -> str:
     return os.strerror(number) if number else str(error).split("\n")[0]
 
 
-def _resolve(place: str) -> tuple[Any, str]:
+def _resolve(location: str) -> tuple[Any, str]:
     """File system and root path of a local path or a URI."""
-    if "://" not in place:
-        return fs.LocalFileSystem(), str(Path(place).absolute())
+    if "://" not in location:
+        return fs.LocalFileSystem(), str(Path(location).absolute())
     try:
-        filesystem, root = fs.FileSystem.from_uri(place)
+        filesystem, root = fs.FileSystem.from_uri(location)
     except (pa.ArrowInvalid, OSError) as error:
         try:
             import fsspec
         except ImportError:
             raise RunFolderError(
-                f"cannot open {place}: {reason(error)}. Other kinds of URI need 'pip install fsspec'."
+                f"cannot open {location}: {reason(error)}. Other kinds of URI need 'pip install fsspec'."
             ) from error
         try:
-            inner, root = fsspec.core.url_to_fs(place)
+            inner, root = fsspec.core.url_to_fs(location)
         except (ValueError, ImportError, OSError) as cause:
-            raise RunFolderError(f"cannot open {place}: {reason(cause)}") from cause
+            raise RunFolderError(f"cannot open {location}: {reason(cause)}") from cause
         filesystem = fs.PyFileSystem(fs.FSSpecHandler(inner))
     return filesystem, str(root).rstrip("/")

@@ -8,8 +8,8 @@
 
 Log rows are sorted by (replication, t): `replication` int32, `t` int64, `regret` and `reward` float64 (cumulative),
 and what the setting adds. A neural run has a trial in place of agent and environment, and logs `replication`, `step`,
-`metric` (text) and `value` float64. Only JSON and Parquet are ever read. The place may be any URI that ``pyarrow.fs``
-or ``fsspec`` knows.
+`metric` (text) and `value` float64. Only JSON and Parquet are ever read. The folder may be at any URI that
+``pyarrow.fs`` or ``fsspec`` knows.
 
 What is written can be relied on:
 
@@ -360,12 +360,12 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
 
 def why_empty(folders: Sequence[RunFolder]) -> str:
     """One line that says why there is nothing to look at in runs."""
-    places = ", ".join(folder.place for folder in folders) or "the log"
+    paths = ", ".join(folder.place for folder in folders) or "the log"
     failures = [failure for folder in folders for failure in folder.facts()["failures"]]
     if not failures:
-        return f"{places}: no replication is finished yet; 'bandits resume' plays what is missing"
+        return f"{paths}: no replication is finished yet; 'bandits resume' plays what is missing"
     first = failures[0]
     return (
-        f"{places}: no replication is finished, {len(failures)} task(s) failed, first {first['label']} in "
+        f"{paths}: no replication is finished, {len(failures)} task(s) failed, first {first['label']} in "
         f"{first['cause']}; mend the cause, then 'bandits resume'"
     )

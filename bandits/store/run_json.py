@@ -57,10 +57,10 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
         ) from error
 
 
-def _why_no_run(place: str) -> str:
+def _why_no_run(location: str) -> str:
     """What a path is that has no run.json."""
-    path = Path(place)
-    if "://" in place or (path.is_dir() and not any(path.glob("*/run.json"))):
+    path = Path(location)
+    if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
         return "it has no run.json"
     if path.is_dir():
         latest = max(path.glob("*/run.json"), key=lambda file: file.stat().st_mtime)

@@ -13,8 +13,8 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...results.cells import CellFacts
 from ...results.log import Log
 from ...text.numbers import number
-from ..bands import at_round, check_band, explained
-from ..panels import Grid, moment, need_replications
+from ..bands import OF_SINGLES, at_round, check_band, explained
+from ..panels import Grid, moment, need_replications, not_shown
 from ..style import bar_style, current, plain_text
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ _BAR, _WIDTH, _HEIGHT = 0.05, 16.0, 2.9  # least width of a bar, widest figure, 
 
 @dataclass(frozen=True)
 class _Group:
-    """Arms that share a place on the axis: one, or several whose plays are added up."""
+    """Arms that share a position on the axis: one, or several whose plays are added up."""
 
     name: str
     arms: IntArray
@@ -58,16 +58,15 @@ def draw_allocation(
     check_band(band)
     chosen = opened.select(agents, environments)
     cells = chosen.cells
-    if band in ("median", "quantiles") and any(facts.block > 1 for facts in cells):
+    if band in OF_SINGLES and any(facts.block > 1 for facts in cells):
         raise BadParameter("a summarised log has no plays of single replications: choose band t")
     pulls = {facts.cell: opened.pulls(facts, at) for facts in cells}
     need_replications(any(map(len, pulls.values())))
     groups = {facts.environment: _groups(facts, at) for facts in cells}
     missing = {facts.environment: _reason(facts) for facts in cells if not groups[facts.environment]}
-    listed = "; ".join(f"{environment} ({reason})" for environment, reason in missing.items())
-    shown = [name for name, found in groups.items() if found]
+    shown = [name for name, arms in groups.items() if arms]
     if not shown:
-        raise NotLogged(f"there is no allocation to compare with: {listed}")
+        raise NotLogged(f"there is no allocation to compare with: {not_shown(missing)}")
     labels = chosen.agent_labels
     bars = len(labels) + 1
     needed = max(3.6, 0.8 + max(len(groups[name]) for name in shown) * max((bars + 2) * _BAR, 0.5))
@@ -80,7 +79,7 @@ def draw_allocation(
         grid.head(environment)
     what = f"plays of suboptimal arms{moment(cells, at, 'by')}"
     title = explained(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
-    return grid.finish(title, [f"Not shown: {listed}"] if listed else [])
+    return grid.finish(title, missing=missing)
 
 
 def _groups(facts: CellFacts, at: int | None) -> list[_Group]:
@@ -93,9 +92,9 @@ def _groups(facts: CellFacts, at: int | None) -> list[_Group]:
     if arms.size > MOST_ARMS:
         major = arms[np.argsort(-asked[arms], kind="stable")][: MOST_ARMS - 1]
         alone = np.sort(major[asked[major] > 0])
-    found = [_Group(f"arm {arm}", np.array([arm]), float(asked[arm])) for arm in alone]
+    groups = [_Group(f"arm {arm}", np.array([arm]), float(asked[arm])) for arm in alone]
     rest = np.setdiff1d(arms, alone)
-    return [*found, _Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum()))] if rest.size else found
+    return [*groups, _Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum()))] if rest.size else groups
 
 
 def _reason(facts: CellFacts) -> str:
@@ -108,11 +107,11 @@ def _reason(facts: CellFacts) -> str:
 
 
 def _draw_panel(panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], band: str) -> None:
-    place, width = np.arange(len(groups), dtype=np.float64), 1.0 / (len(labels) + 3)
-    left = place - 0.5 + 1.5 * width
+    centres, width = np.arange(len(groups), dtype=np.float64), 1.0 / (len(labels) + 3)
+    left = centres - 0.5 + 1.5 * width
     asked = np.array([group.asked for group in groups])
     panel.bar(left, asked, width, color="black", label=plain_text(BOUND))
-    panel.hlines(asked, left + 0.5 * width, place + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2)))
+    panel.hlines(asked, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2)))
     at: list[FloatArray] = []
     mean: list[FloatArray] = []
     ends: list[FloatArray] = []
@@ -123,18 +122,18 @@ def _draw_panel(panel: Any, groups: list[_Group], pulls: dict[str, IntArray], la
         mean.append(middle)
         ends.append(np.stack([middle - low, high - middle]))
         panel.bar(at[-1], mean[-1], width, label=plain_text(agent), edgecolor="white", linewidth=0.0, **bar_style(i))
-    places, means, arms = np.concatenate(at), np.concatenate(mean), np.concatenate(ends, axis=1)
+    positions, means, arms = np.concatenate(at), np.concatenate(mean), np.concatenate(ends, axis=1)
     top = _top(asked, means, arms[1])
     panel.set_ylim(0, top)
     whole = means <= top
     cap = min(2.0, 30 * width)
     whiskers = np.nan_to_num(arms[:, whole])
-    panel.errorbar(places[whole], means[whole], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
-    _say_height(panel, np.append(places, left), np.append(means, asked), top)
+    panel.errorbar(positions[whole], means[whole], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
+    _say_height(panel, np.append(positions, left), np.append(means, asked), top)
     for x in left[asked == 0]:
         panel.text(x, 0, "0", ha="center", va="bottom", fontsize=current().sizes["small"])
     panel.set_xlim(-0.5, len(groups) - 0.5)
-    panel.set_xticks(place, [group.name for group in groups])
+    panel.set_xticks(centres, [group.name for group in groups])
     panel.tick_params(axis="x", length=0)
     panel.grid(axis="x", visible=False)
     panel.set_ylabel("plays")
@@ -154,10 +153,10 @@ def _top(asked: FloatArray, mean: FloatArray, half: FloatArray) -> float:
     return 1.08 * height or 1.08 * float(asked.max()) or 1.0
 
 
-def _say_height(panel: Any, places: FloatArray, heights: FloatArray, top: float) -> None:
+def _say_height(panel: Any, positions: FloatArray, heights: FloatArray, top: float) -> None:
     """Write upon each bar that is cut how high it is."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.85, "pad": 0.4}
-    for x, height in zip(places, heights, strict=True):
+    for x, height in zip(positions, heights, strict=True):
         if height > top:
             text = number(height, 3)
             panel.text(

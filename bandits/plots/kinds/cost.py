@@ -11,7 +11,7 @@ from ...errors import NotLogged
 from ...numerics.arrays import FloatArray
 from ...results.cells import by_environment
 from ...results.log import Band, Log
-from ..bands import BANDS, check_band, draw_band, explained, over_time, scaled
+from ..bands import BANDS, check_band, draw_bands, explained, over_time, scaled
 from ..panels import Grid, log_axes, need_replications
 from ..style import plain_text
 
@@ -60,16 +60,16 @@ def draw_cost(
     grid = Grid.of(list(groups), names)
     for environment, here in groups.items():
         panel = grid.panels[environment]
-        drawn = [_per_round(bands[facts.cell], -1.0) for facts in here]
-        for facts, cost in zip(here, drawn, strict=True):
-            draw_band(panel, cost, labels.index(facts.agent), facts.agent)
+        costs = {facts.agent: _per_round(bands[facts.cell], -1.0) for facts in here}
+        middles = list(draw_bands(panel, costs, labels).values())
         for column, (name, dashes) in COMPARATORS.items():
             if opened.logs(here[0], column):
-                drawn.append(_per_round(over_time(opened, here[0], band, column), 1.0))
+                cost = _per_round(over_time(opened, here[0], band, column), 1.0)
+                middles.append(cost.middle)
                 look = {"color": "black", "linestyle": dashes, "linewidth": 1.6}
-                panel.plot(drawn[-1].t, drawn[-1].middle, label=plain_text(name), **look)
+                panel.plot(cost.t, cost.middle, label=plain_text(name), **look)
         panel.set(xlabel="round t", ylabel=f"{BANDS[band][0].lower()} cost of the first t rounds")
-        _scale(panel, np.concatenate([cost.middle for cost in drawn]), log_t, log_y)
+        _scale(panel, np.concatenate(middles), log_t, log_y)
         grid.head(environment)
     most = max(bands[facts.cell].replications for facts in cells)
     return grid.finish(explained("cost of the first t rounds", band, most))

@@ -14,7 +14,7 @@ from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
 from ...statistics.comparison import LARGER_IS_BETTER, cost_sign
 from ...statistics.significance import gaps
-from ..bands import check_band, draw_band, explained
+from ..bands import OF_SINGLES, check_band, draw_bands, explained
 from ..heights import limit_height
 from ..panels import Grid, log_axes, time_axis
 from ..style import wrapped
@@ -57,31 +57,28 @@ def draw_difference(
     everybody = opened.select(None, environments)
     column = everybody.column(column)
     shown = {facts.cell for facts in everybody.select(agents).cells}
-    found: dict[str, tuple[CellFacts, list[tuple[CellFacts, Band]]]] = {}
-    missing = []
+    references: dict[str, CellFacts] = {}
+    bands: dict[str, dict[str, Band]] = {}  # by environment and agent
+    missing = {}
     for environment, cells in by_environment(everybody.cells).items():
         other = _reference(opened, cells, reference, shown, column)
         if other is None:
-            missing.append(f"{environment} ({reference} did not play)")
-            continue
-        rest = [facts for facts in cells if facts.cell in shown and facts.cell != other.cell]
-        if rest:
-            found[environment] = other, [(facts, _difference(opened, facts, other, band, column)) for facts in rest]
-    if not found:
+            missing[environment] = f"{reference} did not play"
+        elif rest := [facts for facts in cells if facts.cell in shown and facts.cell != other.cell]:
+            references[environment] = other
+            bands[environment] = {facts.agent: _difference(opened, facts, other, band, column) for facts in rest}
+    if not bands:
         raise NotLogged("there is no difference to draw: no environment has two of the agents")
-    if not (most := max(b.replications for _, pairs in found.values() for _, b in pairs)):
+    if not (most := max(curve.replications for curves in bands.values() for curve in curves.values())):
         raise RunFolderError("there is nothing to draw: no replication is finished by two agents yet")
-    labels = opened.agent_labels
-    grid = Grid.of(list(found), labels)
+    grid = Grid.of(list(bands), opened.agent_labels)
     for environment, panel in grid.panels.items():
-        other, pairs = found[environment]
-        _draw_panel(panel, other, [(f, b) for f, b in pairs if b.replications], labels, log, column)
+        _draw_panel(panel, references[environment], bands[environment], opened.agent_labels, log, column)
         grid.head(environment)
     what, most_or_least = column.replace("_", " "), "largest" if column in LARGER_IS_BETTER else "least"
     notes = [] if reference else [f"Reference: the agent of {most_or_least} mean {what} at the end"]
-    notes += environment_notes([other for other, _ in found.values()])
-    notes += [f"Not shown: {'; '.join(missing)}"] if missing else []
-    return grid.finish(explained(f"paired difference of {what}", band, most), notes)
+    notes += environment_notes(list(references.values()))
+    return grid.finish(explained(f"paired difference of {what}", band, most), notes, missing)
 
 
 def _reference(opened: Log, cells: list[CellFacts], name: str | None, shown: set[str], column: str) -> CellFacts | None:
@@ -92,10 +89,10 @@ def _reference(opened: Log, cells: list[CellFacts], name: str | None, shown: set
         known = [facts for facts in cells if not np.isnan(means.get(facts.cell, np.nan))]
         return min(known, key=lambda facts: means[facts.cell], default=None) or cells[0]
     choose(opened.cells, [name])  # says what there is
-    found = [facts for facts in cells if facts.agent == name] or _called(cells, name)
-    if len(found) > 1:
-        raise BadParameter(f"reference {name} stands for {', '.join(facts.agent for facts in found)}: name one of them")
-    return found[0] if found else None
+    named = [facts for facts in cells if facts.agent == name] or _called(cells, name)
+    if len(named) > 1:
+        raise BadParameter(f"reference {name} stands for {', '.join(facts.agent for facts in named)}: name one of them")
+    return named[0] if named else None
 
 
 def _called(cells: list[CellFacts], name: str) -> list[CellFacts]:
@@ -111,7 +108,7 @@ def _difference(opened: Log, facts: CellFacts, other: CellFacts, kind: str, colu
         raise BadParameter(
             f"{facts.agent} and {other.agent} were played with different seeds: their replications are no pairs"
         )
-    if facts.block > 1 and kind in ("median", "quantiles"):
+    if facts.block > 1 and kind in OF_SINGLES:
         raise BadParameter("a summarised log has no differences of single replications: choose band t")
     one_log = opened.replays_log(facts, column) and opened.replays_log(other, column)
     if one_log and kind == "median":
@@ -121,30 +118,27 @@ def _difference(opened: Log, facts: CellFacts, other: CellFacts, kind: str, colu
     _, i, j = np.intersect1d(mine, theirs, assume_unique=True, return_indices=True)
     t, k, m = np.intersect1d(facts.checkpoints, other.checkpoints, assume_unique=True, return_indices=True)
     apart = gaps(others[np.ix_(j, m)], values[np.ix_(i, k)])
-    found = band_of(t, apart, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
-    played = min(len(opened.values(one, column, one.horizon)[0]) for one in (facts, other)) if one_log else len(apart)
-    nothing = np.full(t.size, np.nan)
+    band = band_of(t, apart, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
+    played = (
+        min(len(opened.values(side, column, side.horizon)[0]) for side in (facts, other)) if one_log else len(apart)
+    )
     if kind == "none":
-        return Band(t, found.middle, nothing, nothing, "t", 0.95, played)
-    return replace(found, replications=played * facts.block)
+        band = replace(band, low=np.full(t.size, np.nan), high=np.full(t.size, np.nan))
+    return replace(band, replications=played * facts.block)
 
 
-def _draw_panel(
-    panel: Any, other: CellFacts, pairs: list[tuple[CellFacts, Band]], labels: list[str], log: str, column: str
-) -> None:
+def _draw_panel(panel: Any, other: CellFacts, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
     panel.axhline(0.0, color="black", linewidth=0.9)
-    for facts, band in pairs:
-        draw_band(panel, band, labels.index(facts.agent), facts.agent)
+    shown = draw_bands(panel, bands, labels)
     log_t, _ = log_axes(log, "x" if stationary(other.bound) else "")
     time_axis(panel, other.checkpoints, log_t)
     panel.set_ylabel(
         wrapped(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
         + f"\n{_WAYS[column in LARGER_IS_BETTER]}"
     )
-    ends = [np.where(np.isfinite(band.low), band.low, band.middle) for _, band in pairs]  # few replications lack one
-    least = min([0.0, *(float(np.nanmin(end)) for end in ends)])  # 0 stays in view
-    if not any(np.nan_to_num(band.middle).any() for _, band in pairs):
+    lows = (bands[agent].low for agent in shown)
+    ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, shown.values(), strict=True)]
+    least = min([0.0, *(float(np.nanmin(end)) for end in ends)])  # 0 stays in view; few replications have no band
+    if not any(np.nan_to_num(middle).any() for middle in shown.values()):
         least = -1.0  # agents that are equal lie in the middle, not on the frame
-    limit_height(
-        panel, {facts.agent: band.middle for facts, band in pairs}, least=-least, lowest=1.08 * least, wide=0.6
-    )
+    limit_height(panel, shown, least=-least, lowest=1.08 * least, wide=0.6)

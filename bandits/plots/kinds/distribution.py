@@ -17,7 +17,7 @@ from ...text.wording import count
 from ..bands import at_round, check_band
 from ..panels import Grid, axis_name, log_axes, moment, need_replications, plain_logarithms
 from ..style import current, line_style, wrapped
-from ..theory import all_bounds, bound_name, constants
+from ..theory import all_bounds, bound_line, bound_name, constants
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -32,6 +32,7 @@ _BAND = {
     "bootstrap": "mean with 95 % bootstrap-t interval",
     "none": "mean",
 }
+_MARKS = ["all replications", "middle 90 %", "middle 50 %", "median"]
 _INK = "0.25"
 
 
@@ -70,9 +71,7 @@ def draw_distribution(
     labels = chosen.agent_labels
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))
-    bounds = [
-        bound_name(bound, k).replace("ln t", "ln T") for f in cells for k, bound in enumerate(all_bounds(f, column)[:1])
-    ]
+    bounds = [bound_name(bound, t="T") for facts in cells for bound in all_bounds(facts, column)[:1]]
     columns = 1 if len(groups) == 1 else 2 if len(groups) <= 4 else 3
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
@@ -81,9 +80,7 @@ def draw_distribution(
         raise BadParameter(f"log x: {poor[0]} has replications without positive {column}; choose others with --agents")
     sign = cost_sign(column)
     for environment, panel in grid.panels.items():
-        here = sorted(
-            (f for f in cells if f.environment == environment), key=lambda f: sign * float(values[f.cell].mean())
-        )
+        here = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
         _draw_panel(panel, here, values, means, labels, log_x, band, at, BINS[columns], column)
         grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
     most = max(len(values[facts.cell]) * facts.block for facts in cells)
@@ -94,14 +91,10 @@ def draw_distribution(
 
 def _wide(cells: list[CellFacts], values: dict[str, FloatArray]) -> bool:
     """Whether all regrets are positive, and medians on some environment so different that small ones would be lost."""
-    medians: dict[str, list[float]] = {}
-    for facts in cells:
-        medians.setdefault(facts.environment, []).append(float(np.median(values[facts.cell])))
-    positive = all(values[facts.cell].min() > 0 for facts in cells)
-    return positive and any(max(found) >= WIDE * min(found) for found in medians.values())
-
-
-_MARKS = ["all replications", "middle 90 %", "middle 50 %", "median"]
+    if any(values[facts.cell].min() <= 0 for facts in cells):
+        return False
+    medians = ([np.median(values[facts.cell]) for facts in here] for here in by_environment(cells).values())
+    return any(max(of_panel) >= WIDE * min(of_panel) for of_panel in medians)
 
 
 def _draw_panel(
@@ -126,10 +119,8 @@ def _draw_panel(
     for row, facts in enumerate(cells):
         _draw_cloud(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
     for bound in all_bounds(cells[0], column)[:1]:
-        level = float(bound.at(np.array([cells[0].checkpoint(at)]))[0])
-        if low < level < high:
-            name = bound_name(bound).replace("ln t", "ln T")
-            panel.axvline(level, color="black", linestyle="--", linewidth=0.75 * current().line, label=name, zorder=1.5)
+        if low < (level := cells[0].bound_at(at, bound)) < high:
+            panel.axvline(level, zorder=1.5, **bound_line(bound_name(bound, t="T")))
     if log_x:
         panel.set_xscale("log")
         plain_logarithms(panel.xaxis, low, high)

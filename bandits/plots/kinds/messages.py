@@ -11,9 +11,9 @@ from ...errors import NotLogged
 from ...results.cells import by_environment
 from ...results.log import Log
 from ...results.summaries import why_uncounted
-from ..bands import at_round, check_band, explained
+from ..bands import at_round, check_band, draw_level, explained, sample
 from ..panels import Grid, log_axes, moment, need_replications
-from ..style import current, line_style, marker, plain_text
+from ..style import line_style, marker, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -59,15 +59,17 @@ def draw_messages(
     grid = Grid.of(list(by_environment(cells)), names.values())
     most, farthest = 0, 1.0
     for facts in cells:
-        _, regret = (opened.values if band in ("median", "quantiles") else opened.evidence)(
-            facts, "regret", facts.checkpoint(at)
-        )
+        regret = sample(opened, facts, band, "regret", at)
         if not len(regret):
             continue
         most = max(most, len(regret) * facts.block)
-        place = None if uncounted[facts.cell] else float(messages[facts.cell].mean())
-        farthest = max(farthest, place or 0.0)
-        _draw(grid.panels[facts.environment], labels.index(facts.agent), names[facts.agent], place, regret, band)
+        panel, i = grid.panels[facts.environment], labels.index(facts.agent)
+        if uncounted[facts.cell]:
+            draw_level(panel, regret, band, i, names[facts.agent])
+        else:
+            sent = float(messages[facts.cell].mean())
+            farthest = max(farthest, sent)
+            _draw_point(panel, i, names[facts.agent], sent, regret, band)
     need_replications(most)
     for environment, panel in grid.panels.items():
         if log_x:
@@ -82,15 +84,8 @@ def draw_messages(
     return grid.finish(explained(f"regret{moment(cells, at)} against messages", band, most, "bars"))
 
 
-def _draw(panel: Any, i: int, name: str, messages: float | None, regret: Any, band: str) -> None:
-    """A point with its bar, or a level line."""
-    middle, low, high = (float(found) for found in at_round(regret, band))
-    style = line_style(i)
-    if messages is None:
-        panel.axhline(middle, label=plain_text(name), linewidth=current().line, **style)
-        if not np.isnan(low):
-            panel.axhspan(low, high, color=style["color"], alpha=0.15, linewidth=0)
-        return
+def _draw_point(panel: Any, i: int, name: str, messages: float, regret: Any, band: str) -> None:
+    middle, low, high = map(float, at_round(regret, band))
     error = None if np.isnan(low) else [[middle - low], [high - middle]]
-    look = {"markersize": 6} | marker(i) | {"color": style["color"], "linestyle": "none", "capsize": 3}
+    look = {"markersize": 6} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "capsize": 3}
     panel.errorbar([messages], [middle], yerr=error, label=plain_text(name), **look)

@@ -11,12 +11,11 @@ import numpy as np
 from ...errors import BadParameter, NotLogged
 from ...results.cells import CellFacts, by_environment
 from ...results.log import Band, Log
-from ..bands import check_band, draw_band, explained, over_time, scaled
+from ..bands import check_band, draw_bands, explained, over_time, scaled
 from ..heights import limit_height
-from ..panels import Grid, log_axes, need_replications, time_axis
-from ..style import current
-from ..theory import no_ratio
-from .against import ONE, draw_against
+from ..panels import Grid, log_axes, need_replications, not_shown, time_axis
+from ..theory import ONE, bound_line, no_ratio
+from .against import draw_against
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -61,11 +60,10 @@ def draw_ratio(
     for facts in cells:
         if reason := no_ratio(facts):
             missing[facts.environment] = reason
-        elif (found := over_time(opened, facts, band, "regret")).replications:
-            bands[facts.cell] = _over_bound(found, facts)
-    listed = "; ".join(f"{environment} ({reason})" for environment, reason in missing.items())
+        elif (curve := over_time(opened, facts, band, "regret")).replications:
+            bands[facts.cell] = _over_bound(curve, facts)
     if missing and not bands:
-        raise NotLogged(f"there is no ratio to draw without a positive lower bound: {listed}")
+        raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
     need_replications(bands)
     drawn = [facts for facts in cells if facts.cell in bands]
     labels = chosen.agent_labels
@@ -76,10 +74,10 @@ def draw_ratio(
         _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in here}, labels, log_t, log_y)
         bound = here[0].bound
         assert bound is not None
-        grid.head(environment, "" if bound.constant != bound.constant else f"C = {bound.constant:.4g}")
-    replications = max(found.replications for found in bands.values())
+        grid.head(environment, "" if np.isnan(bound.constant) else f"C = {bound.constant:.4g}")
+    replications = max(curve.replications for curve in bands.values())
     title = explained("regret over the asymptotic lower bound", band, replications)
-    return grid.finish(title, [f"Not shown: {listed}"] if listed else [])
+    return grid.finish(title, missing=missing)
 
 
 def _over_bound(band: Band, facts: CellFacts) -> Band:
@@ -92,12 +90,11 @@ def _over_bound(band: Band, facts: CellFacts) -> Band:
 
 
 def _draw_panel(panel: Any, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
-    for agent, band in bands.items():
-        draw_band(panel, band, labels.index(agent), agent)
-    panel.axhline(1.0, color="black", linestyle="--", linewidth=0.75 * current().line, label=ONE)
+    shown = draw_bands(panel, bands, labels)
+    panel.axhline(1.0, **bound_line(ONE))
     time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)
     panel.set_ylabel("regret / bound")
     if log_y:
         panel.set_yscale("log")
     else:
-        limit_height(panel, {agent: band.middle for agent, band in bands.items()}, least=1.2)
+        limit_height(panel, shown, least=1.2)

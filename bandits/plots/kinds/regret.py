@@ -9,11 +9,10 @@ from ...errors import BadParameter
 from ...results.cells import CellFacts, by_environment
 from ...results.log import Band, Log
 from ...results.tables import environment_notes
-from ..bands import check_band, draw_band, explained, over_time
+from ..bands import check_band, draw_bands, explained, over_time
 from ..heights import limit_height
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
-from ..style import current
-from ..theory import BOUND_DASHES, all_bounds, bound_name, constants, stationary
+from ..theory import all_bounds, bound_line, bound_name, constants, stationary
 from .against import draw_against
 
 if TYPE_CHECKING:
@@ -56,7 +55,7 @@ def draw_regret(
     chosen = opened.select(agents, environments)
     cells, column = chosen.cells, chosen.column(column)
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
-    need_replications(any(found.replications for found in bands.values()))
+    need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
     labels = chosen.agent_labels
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
     groups = by_environment(cells)
@@ -65,32 +64,18 @@ def draw_regret(
         panel = grid.panels[environment]
         _draw_panel(panel, here, bands, labels, log, column)
         grid.head(environment, constants(all_bounds(here[0], column)))
-    replications = max(found.replications for found in bands.values())
     return grid.finish(explained(column.replace("_", " "), band, replications), environment_notes(cells))
 
 
 def _draw_panel(
     panel: Any, cells: Sequence[CellFacts], bands: dict[str, Band], labels: list[str], log: str, column: str
 ) -> None:
-    shown = {}
-    for facts in cells:
-        if (band := bands[facts.cell]).replications:
-            draw_band(panel, band, labels.index(facts.agent), facts.agent)
-            shown[facts.agent] = band.middle
-    theory = {}
-    for k, line in enumerate(all_bounds(cells[0], column)):
-        t, value = cells[0].checkpoints, line.at(cells[0].checkpoints)
-        theory[line.name] = float(value[-1])
-        dashes = BOUND_DASHES[k % len(BOUND_DASHES)]
-        panel.plot(
-            t,
-            value,
-            color="black",
-            linestyle=dashes,
-            linewidth=0.75 * current().line,
-            marker="_" if t.size == 1 else None,  # a line needs two rounds
-            label=bound_name(line, k),
-        )
+    shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
+    t, theory = cells[0].checkpoints, {}
+    for k, bound in enumerate(all_bounds(cells[0], column)):
+        theory[bound.name] = cells[0].bound_at(None, bound)
+        mark = "_" if t.size == 1 else None  # a line needs two rounds
+        panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
     panel.set_ylabel(axis_name(column, cells[0]))
     log_t, log_y = log_axes(log, "x" if column == "regret" and stationary(cells[0].bound) else "")
     time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ...errors import NotLogged
 from ...results.cells import by_environment
 from ...results.log import Log
-from ..bands import check_band, draw_band, explained, over_time, scaled
+from ..bands import check_band, draw_bands, explained, over_time, scaled
 from ..panels import Grid, log_axes, need_replications, time_axis
 
 if TYPE_CHECKING:
@@ -46,13 +46,12 @@ def draw_spreading(
     need_replications(cells)
     labels = chosen.agent_labels
     grid = Grid.of(list(by_environment(cells)), labels)
-    for facts in cells:
-        panel, share = grid.panels[facts.environment], scaled(bands[facts.cell], 1 / (facts.n_learners or 1))
-        draw_band(panel, share, labels.index(facts.agent), facts.agent)
-        time_axis(panel, share.t, log_t)
-        panel.set_ylim(0, 1.03)
-        panel.set_ylabel("share that holds the best arm")
-    for environment in grid.panels:
+    for environment, here in by_environment(cells).items():
+        panel = grid.panels[environment]
+        shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in here}
+        draw_bands(panel, shares, labels)
+        time_axis(panel, here[-1].checkpoints, log_t)
+        panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")
         grid.head(environment)
-    replications = max(found.replications for found in bands.values())
+    replications = max(curve.replications for curve in bands.values())
     return grid.finish(explained("share of learners who hold their bandit's best arm", band, replications))
