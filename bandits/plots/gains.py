@@ -52,10 +52,8 @@ def draw_gains(opened: NeuralLog) -> Figure:
     ]
     arms = {task: [arm for arm in opened.arms() if arm.task == task and _is_drawn(arm, tasks[task])] for task in tasks}
     labels = {task: [wrapped(arm.label, _LETTERS) for arm in arms[task]] for task in tasks}
-    heights = [
-        sum(_ROW + _LINE * label.count("\n") for label in labels[task]) + 0.7 + 0.2 * len(title.splitlines())
-        for task, _, title in lines
-    ]
+    room = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}  # of every row
+    heights = [room[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
     subfigures: Any = figure.subfigures(len(lines), 1, height_ratios=heights, squeeze=False)[:, 0]
     for subfigure, (task, panels, title) in zip(subfigures, lines, strict=True):

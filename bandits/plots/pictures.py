@@ -70,6 +70,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
                 _draw(axis, tensor, column, line, high / wide)
     titles = [f"{task}, {replication}" if task else f"replication {replication}" for task, replication, _ in rows]
     axis.set(xlim=(0, len(names)), ylim=(len(rows), 0), aspect=high / wide, frame_on=False)
+    axis.set_anchor("NW")  # centred, the grid would seem to leave room for its labels, and the layout would cut them
     axis.set_xticks(np.arange(len(names)) + 0.5, [wrapped(name, int(16 * wide)) for name in names])
     axis.set_yticks(np.arange(len(rows)) + 0.5, [wrapped(name, 28) for name in titles])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
