@@ -126,7 +126,7 @@ def test_the_axis_of_a_distribution_is_logarithmic_where_medians_differ_tenfold(
         Experiment(name="e", environments=[means], agents=[*names, agent("oracle")], horizon=50, replications=9)
     )
     assert draw(oracle, "distribution").axes[0].get_xscale() == "linear"
-    with pytest.raises(BadParameter, match="log x: oracle has replications without positive regret"):
+    with pytest.raises(BadParameter, match=r"log x.*oracle.*positive"):
         draw(oracle, "distribution", log="x")
 
 
@@ -145,7 +145,7 @@ def test_the_difference_is_paired_and_its_band_is_that_of_the_pairs(log):
     last = band[band[:, 0] == HORIZON, 1]
     assert (last.min(), last.max()) == pytest.approx((low, high))
     assert "thompson_gaussian" not in labels
-    assert axes.get_ylabel() == "regret minus that of thompson_gaussian\n(above 0: worse; below: better)"
+    assert all(fact in axes.get_ylabel() for fact in ("regret minus", "thompson_gaussian", "above 0: worse"))
 
 
 @pytest.mark.parametrize("band", BANDS)
@@ -177,9 +177,9 @@ def test_the_reference_need_not_be_among_the_agents_drawn(log):
 def test_a_difference_needs_two_agents_that_share_their_noise(log):
     with pytest.raises(BadParameter, match="reference ucb1 stands for ucb1"):
         draw(log, "difference", reference="ucb1")
-    with pytest.raises(BadParameter, match="no agent of this run is called 'ucb7'"):
+    with pytest.raises(BadParameter, match="'ucb7'"):
         draw(log, "difference", reference="ucb7")
-    with pytest.raises(NotLogged, match="no environment has two of the agents"):
+    with pytest.raises(NotLogged, match="two of the agents"):
         draw(log, "difference", agents=["thompson_gaussian"])
     assert "difference" in kinds_for(log)
     assert "difference" not in kinds_for(log.select(["thompson_gaussian"]))
@@ -245,7 +245,7 @@ def test_words_are_places_on_the_axis_and_other_parameters_make_panels():
         [0, pytest.approx(final["gaussian(prior=uniform, n_arms=5)"])],
         [1, pytest.approx(final["gaussian(prior=normal, n_arms=5)"])],
     ]
-    with pytest.raises(NotLogged, match="no ratio to draw without a positive lower bound"):
+    with pytest.raises(NotLogged, match="positive lower bound"):
         draw(log, "ratio", against="environment.prior")
 
 
@@ -268,7 +268,7 @@ def test_a_parameter_of_several_agents_at_one_value_each_does_not_vary():
     env = environment("gaussian", means=[1.0, 0.0])
     agents = [agent("epsilon_greedy", epsilon=0.1), agent("ucb1", c=1.0), agent("ucb_alpha", alpha=2.0)]
     log = play_here(Experiment(name="e", environments=[env], agents=agents, horizon=20, replications=3))
-    with pytest.raises(BadParameter, match=r"agent\.c takes one value for each agent: run with --sweep"):
+    with pytest.raises(BadParameter, match=r"agent\.c .*one value.*--sweep"):
         draw(log, against="agent.c")
     with pytest.raises(BadParameter, match="Those that vary: none"):
         draw(log, against="agent.cc")

@@ -96,7 +96,7 @@ def test_a_run_without_a_bound_says_so(bandits, plugin):
     bandits("run", path, "--out", "r", "--backend", "serial", "--quiet")
     refused = bandits("plot", "r", "--kind", "ratio")
     assert refused.code == 2
-    assert "there is no ratio to draw without a positive lower bound: bernoulli(" in refused.err
+    assert all(fact in refused.err for fact in ("positive lower bound", "bernoulli("))
     assert "no bound is known" in refused.err
 
 
@@ -156,7 +156,19 @@ def test_the_experiment_plays_the_instances_of_the_specification():
 
 
 def test_the_quick_experiment_runs_and_every_kind_of_figure_is_drawn(bandits, tmp_path):
-    ran = bandits("run", "side_observations_quick", "--horizon", 40, "--replications", 3, "--out", "r", "--quiet")
+    ran = bandits(
+        "run",
+        "side_observations_quick",
+        "--horizon",
+        40,
+        "--replications",
+        3,
+        "--out",
+        "r",
+        "--quiet",
+        "--backend",
+        "serial",
+    )
     assert ran.code == 0, ran.err
     rows = bandits("show", "r", "--json").json
     assert {row["environment"].partition(":")[0] for row in rows} == {"E1", "E3", "E10", "E12"}

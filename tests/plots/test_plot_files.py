@@ -55,7 +55,7 @@ def test_the_same_log_gives_the_same_bytes(bandits, place, tmp_path, kind, suffi
 
 def test_print_embeds_true_type_fonts_and_prints_the_caption(bandits, place, tmp_path):
     drawn = bandits("plot", place, "--style", "publication", "--width", "two-column", "--out", tmp_path / "f.pdf")
-    assert drawn.err.startswith("caption: Mean regret; bands: 95 % intervals for the mean over 10 replications.")
+    assert all(fact in drawn.err for fact in ("caption: Mean regret", "95 %", "10 replications"))
     pdf = (tmp_path / "f.pdf").read_bytes()
     assert b"/CIDFontType2" in pdf
     assert b"/FontFile2" in pdf

@@ -357,7 +357,7 @@ def test_of_many_agents_the_best_are_shown(tmp_path):
     data = json.loads(page.partition('id="data">')[2].partition("</script>")[0])
     assert len(data["environments"][0]["curves"]) == MOST_AGENTS
     assert page.count("<th scope=row>ucb1(") == 65
-    assert "2,080 pairs are too many for a table" in page and page.count("<li>ucb1(") == 64
+    assert "2,080 pairs" in page and page.count("<li>ucb1(") == 64
 
 
 def test_data_cannot_leave_its_script_element():

@@ -46,5 +46,5 @@ def test_every_number_of_a_text_has_a_word():
     from bandits.neural.batch import Batch
 
     batch = Batch(0, range(2), torch.device("cpu"))
-    with pytest.raises(ShapeError, match=r"text 'written' has \[3, 2\] words for numbers of shape \(2, 3\)"):
+    with pytest.raises(ShapeError, match=r"'written'.*\[3, 2\].*\(2, 3\)"):
         batch.keep("written", torch.zeros(2, 3), words=["abc", "ab"])

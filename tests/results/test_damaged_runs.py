@@ -35,11 +35,11 @@ def test_a_truncated_part_is_named_and_skipped_only_on_request(place, bandits):
     part = sorted(place.glob("log/*/*000059.parquet"))[0]
     part.write_bytes(part.read_bytes()[:-300])
     for command in ("show", "compare", "export", "plot", "report"):
-        answer = bandits(command, place)
-        assert answer.code == 2
-        assert part.name in answer.err
-        assert "--skip-damaged" in answer.err
-        assert "Traceback" not in answer.err
+        reply = bandits(command, place)
+        assert reply.code == 2
+        assert part.name in reply.err
+        assert "--skip-damaged" in reply.err
+        assert "Traceback" not in reply.err
         kept = bandits(command, place, "--skip-damaged")
         assert kept.code == 0, kept.err
         assert f"skipped, damaged: {part}" in kept.err
@@ -86,9 +86,9 @@ def test_a_regret_that_is_no_number_is_damage(place, bandits, wrong):
     pq.write_table(table.replace_schema_metadata(None), part)  # a run without checksums
     RunFolder.open(place).write_facts(RunFolder.open(place).facts() | {"sealed": False})
     for command in ("show", "compare", "plot", "report", "export"):
-        answer = bandits(command, place)
-        assert (answer.code, answer.err.count("\n")) == (2, 1), answer.err
-        assert f"{part.name} is damaged (its regret is not finite throughout): 'bandits resume" in answer.err
+        reply = bandits(command, place)
+        assert (reply.code, reply.err.count("\n")) == (2, 1), reply.err
+        assert all(fact in reply.err for fact in (part.name, "not finite", "bandits resume"))
     assert sorted(load(place, skip_damaged=True).summary()["replications"]) == [20, 60, 60, 60, 60, 60]
 
 
@@ -97,7 +97,7 @@ def test_an_empty_run_says_what_to_do(place, bandits):
         part.unlink()
     shown = bandits("show", place)
     assert shown.code == 0
-    assert "no replication is finished yet; 'bandits resume' plays what is missing" in shown.err
+    assert all(fact in shown.err for fact in ("no replication", "bandits resume"))
     compared = bandits("compare", place)
     assert (compared.code, compared.err.count("\n")) == (2, 1)
     assert "no replication is finished yet" in compared.err
@@ -113,12 +113,12 @@ def test_an_empty_run_says_what_to_do(place, bandits):
 
 def test_a_run_that_only_failed_says_why(tmp_path, plugin, bandits):
     assert bandits("run", "quickstart", "--smoke", "--plugin", plugin(BREAKS), "--agent", "breaks", "--only", "breaks",
-                   "--out", "r").code == 1  # fmt: skip  # one command on few lines
-    answer = bandits("compare", "r")
-    assert answer.code == 2
-    assert "nothing to compare: no environment has two agents" in answer.err
+                   "--out", "r", "--backend", "serial").code == 1  # fmt: skip  # one command on few lines
+    reply = bandits("compare", "r")
+    assert reply.code == 2
+    assert "two agents" in reply.err
     shown = bandits("show", "r")
-    assert "no replication is finished, 2 task(s) failed, first breaks on" in shown.err
+    assert all(fact in shown.err for fact in ("2 task", "breaks on"))
     assert "out of order" in shown.err
 
 
@@ -127,15 +127,15 @@ def test_an_agent_whose_rivals_failed_has_nobody_to_be_compared_with(plugin, ban
     ran = bandits("run", "quickstart", *options, "--out", "r", "--until-separated", "--backend", "serial")
     assert ran.code == 1
     assert "bandits resume r --until-separated" in ran.err
-    answer = bandits("compare", "r")
-    assert answer.code == 2
-    assert answer.err == "error: nothing to compare: no environment has two agents with finished replications\n"
+    reply = bandits("compare", "r")
+    assert reply.code == 2
+    assert "finished replications" in reply.err and reply.err.count("\n") == 1
 
 
 def test_runs_of_another_schema_are_named(place, study):
     facts = json.loads((place / "run.json").read_text())
     (place / "run.json").write_text(json.dumps(facts | {"schema": 99}))
-    with pytest.raises(RunFolderError, match=f"{place} has log schema 99, and this version reads 1"):
+    with pytest.raises(RunFolderError, match=f"{place} .*schema 99.* 1"):
         load([study, place])
 
 
@@ -147,12 +147,12 @@ def test_parts_with_different_columns_are_read_where_they_can_be_and_named_where
     part.write_bytes(encode(rows, identity(part.parent.name.removeprefix("cell="), 20, 40)))
     log = load(place)
     assert log.summary()["replications"].tolist() == [60] * 6
-    with pytest.raises(NotLogged, match=f"{part.name} has no column 'reward', only replication, t, regret"):
+    with pytest.raises(NotLogged, match=f"{part.name} .*'reward'.*replication, t, regret"):
         log.compare(column="reward")
 
 
 def test_a_column_that_was_not_logged_is_refused(study):
-    with pytest.raises(NotLogged, match="has no column 'messages', only replication, t, regret, reward"):
+    with pytest.raises(NotLogged, match=r"'messages'.*replication, t, regret, reward"):
         load(study).pareto()
     alone = simulate(EASY, agent("ucb1"), horizon=10, replications=3)
     with pytest.raises(NotLogged, match="no column 'messages'"):

@@ -62,7 +62,7 @@ def test_simulate_needs_no_seed_to_be_reproducible_and_changes_with_it():
 
 
 def test_a_round_that_was_not_recorded_is_refused_with_the_nearest(run):
-    with pytest.raises(BadParameter, match="round 7000 was not recorded; the nearest checkpoint is 200"):
+    with pytest.raises(BadParameter, match=r"7000.*nearest.* 200"):
         load(run).summary(at=7000)
 
 

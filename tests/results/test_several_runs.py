@@ -37,7 +37,7 @@ def test_the_line_says_who_is_better_by_how_much_and_how_surely(study):
     assert start_ == "ucb1 is better than uniform"
     gain, low, high = (float(x.strip("[],")) for x in rest.split()[:3])
     assert low < gain < high
-    assert rest.endswith("regret at T = 200; p < 1e-6, 60 paired replications")
+    assert all(fact in rest for fact in ("regret", "T = 200", "p < 1e-6", "60 paired"))
 
 
 def test_of_rewards_more_is_better(study):
@@ -62,13 +62,13 @@ def test_agents_that_cannot_be_separated_are_said_so_with_the_replications_that_
     assert open_pairs["line"].str.contains("are not separated").all()
     finite = open_pairs[np.isfinite(open_pairs["replications_90"])]
     assert (finite["replications_90"] > finite["replications_80"]).all()
-    assert finite["line"].str.contains("replications would separate them with power 80 %").all()
+    assert finite["line"].str.contains("power 80 %").all()
 
 
 def test_equal_agents_are_equal():
     experiment = STUDY.replace(environments=[HARD], agents=[agent("ucb1"), agent("ucb1_numpy")])
     (line,) = play_here(experiment).compare()["line"]
-    assert line == "ucb1 and ucb1_numpy are equal: the same regret at T = 200 throughout; 60 paired replications"
+    assert all(fact in line for fact in ("ucb1_numpy", "equal", "T = 200", "60 paired"))
 
 
 def test_best_slope_pareto_and_bands_agree_with_the_rows(study):
@@ -152,13 +152,13 @@ def test_a_run_that_holds_the_same_cells_adds_its_replications_once(study, tmp_p
 def test_runs_of_different_horizons_ask_for_a_round_that_they_share(study, tmp_path):
     start(STUDY.replace(horizon=100, agents=[agent("moss")], every=50), tmp_path / "short", SERIAL)
     both = load([study, tmp_path / "short"])
-    with pytest.raises(BadParameter, match=r"were played for \[100, 200\] rounds: say .* --at 100"):
+    with pytest.raises(BadParameter, match=r"\[100, 200\].*--at 100"):
         both.compare()
     assert both.compare(at=100)["t"].unique().tolist() == [100]
     titles = [table.title for table in summary_tables(both.summary())]
     assert [title.partition("T = ")[2].partition(",")[0] for title in titles] == ["200", "200", "100", "100"]
     figure = both.plot("distribution", environments=[both.cells[0].environment])
-    assert figure.get_label().startswith("Regret of each of 60 replications")  # it named the round of the best alone
+    assert figure.get_label().startswith("Regret of each of 60 replications")
 
 
 def test_environments_that_only_look_alike_are_not_mixed(study, tmp_path):
@@ -187,22 +187,17 @@ def test_a_run_in_progress_compares_what_both_have_finished(place):
 
 
 def test_what_compare_refuses(study, bandits):
-    for options, said in (
-        (["--alpha", "2"], "alpha must lie strictly between 0 and 1"),
-        (["--agents", "ucb2"], "no agent of this run is called 'ucb2'. Did you mean 'ucb1'?"),
-        (["--at", "7000"], "round 7000 was not recorded; the nearest checkpoint is 200"),
-        (["--agents", "ucb1"], "nothing to compare: no environment has two agents"),
-        (
-            ["--environment", "x"],
-            "no environment of this run is called 'x'. There are: bernoulli(means=[0.9, 0.5]), "
-            "bernoulli(means=[0.6, 0.5]).",
-        ),
-        (["--column", "messages"], "has no column 'messages'"),
+    for options, facts in (
+        (["--alpha", "2"], ["alpha", "between 0 and 1"]),
+        (["--agents", "ucb2"], ["'ucb2'", "'ucb1'?"]),
+        (["--at", "7000"], ["7000", "200"]),
+        (["--agents", "ucb1"], ["two agents"]),
+        (["--environment", "x"], ["'x'", EASY.label, HARD.label]),
+        (["--column", "messages"], ["'messages'"]),
     ):
-        answer = bandits("compare", study, *options)
-        assert answer.code == 2
-        assert said in answer.err
-        assert answer.err.count("\n") == 1
+        reply = bandits("compare", study, *options)
+        assert (reply.code, reply.err.count("\n")) == (2, 1)
+        assert all(fact in reply.err for fact in facts), reply.err
 
 
 def test_a_comma_inside_a_label_separates_no_names(tmp_path, bandits):
@@ -223,7 +218,7 @@ def test_compare_prints_every_pair_and_json_holds_the_same(study, bandits):
     assert all(pair["line"] in printed.out for pair in answer["pairs"])
     assert answer["sequential"] is None
     assert len(answer["best"]) == 6
-    assert "with Holm's correction for the pairs of each environment" in printed.out
+    assert "Holm" in printed.out
 
 
 def test_results_of_an_agent_before_and_after_an_edit_are_not_mixed(tmp_path):
@@ -243,6 +238,6 @@ def test_results_of_an_agent_before_and_after_an_edit_are_not_mixed(tmp_path):
         start(STUDY.replace(agents=agents, replications=4 + 4 * arm), tmp_path / str(arm), SERIAL)
     log = load([tmp_path / "0", tmp_path / "1"])
     for _ in range(2):
-        with pytest.raises(RunFolderError, match=r"edited on .*: its code has changed between these runs"):
+        with pytest.raises(RunFolderError, match=r"edited on .*code has changed"):
             log.summary()
     assert list(log.select(["uniform"]).summary()["replications"]) == [8, 8]

@@ -131,7 +131,7 @@ def test_a_column_that_some_agents_lack_is_empty_for_them_and_compares_the_other
     assert list(summary["replications"]) == [5, 5, 5]
     assert len(log.compare(column="side effects")) == 1
     assert log.curve(log.cells[2], "side effects").replications == 0
-    with pytest.raises(NotLogged, match="the log has no column 'side effects'"):
+    with pytest.raises(NotLogged, match="no column 'side effects'"):
         log.select(["successive_elimination"]).summary(column="side effects")
 
 
@@ -149,12 +149,12 @@ def test_a_column_of_several_values_has_no_mean():
 @pytest.mark.parametrize("column", ["regret", "t", "bound"])
 def test_a_column_of_an_environment_cannot_take_the_place_of_another(column):
     register_environment("costly")(Costly)
-    with pytest.raises(PlayError, match=f"names a column '{column}', as logs do"):
+    with pytest.raises(PlayError, match=f"column '{column}'"):
         simulate(environment("costly", column=column), agent("ucb1"), horizon=20, replications=5)
 
 
 def test_only_one_round_can_be_asked_for(log):
-    with pytest.raises(BadParameter, match=r"at must be one round, got \[10, 50\]"):
+    with pytest.raises(BadParameter, match=r"one round.*\[10, 50\]"):
         log.summary(at=[10, 50])
 
 

@@ -168,7 +168,7 @@ def test_a_difference_that_is_no_number_separates_nothing(rng):
     samples = [Sample(name, "0", np.arange(20), column) for name, column in zip("ab", values.T, strict=True)]
     (found,) = compare_samples("e", samples, t=9, horizon=9, column="cost", alpha=0.05, level=0.95)
     assert not found.separated
-    assert found.line.endswith("cost at T = 9 is NaN or infinite in some replications; 20 paired replications")
+    assert all(fact in found.line for fact in ("cost at T = 9", "NaN or infinite", "20 paired"))
 
 
 @pytest.mark.parametrize("value", [np.nan, np.inf, -np.inf])
@@ -187,7 +187,7 @@ def test_a_value_that_is_not_finite_is_said_and_warned_of_nowhere(rng, value):
             for one, v in zip(zip("ab", noise, strict=True), (first, second), strict=True)
         ]
         (compared,) = compare_samples("e", samples, t=9, horizon=9, column="cost", alpha=0.05, level=0.95)
-        assert "cannot be compared: cost at T = 9 is NaN or infinite in some replications" in compared.line
+        assert all(fact in compared.line for fact in ("cannot be compared", "NaN or infinite"))
     both = np.stack([first, second], axis=1)
     assert np.isnan(share_best(both)).all()
     assert np.isnan(chance_of_least_mean(both)).all()

@@ -43,8 +43,9 @@ def test_what_a_killed_writer_leaves_is_removed_by_the_next(tmp_path):
     assert (tmp_path / "b.json").read_bytes() == b"other"
 
 
-def test_only_files_of_the_dead_and_of_yesterday_are_removed(tmp_path):
-    mine, host = os.getpid(), cache._host()
+def test_only_files_of_the_dead_and_of_yesterday_are_removed(tmp_path, monkeypatch):
+    monkeypatch.setattr("socket.gethostname", lambda: "node.example")
+    mine, host = os.getpid(), "node_example"
     dead = subprocess.Popen([sys.executable, "-c", ""])
     dead.wait()
     names = {
