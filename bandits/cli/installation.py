@@ -70,7 +70,7 @@ def bench(
         if only or arms or horizon is not None:
             wrong = "--only" if only else "--arms" if arms else "--horizon"
             raise BadParameter(f"{wrong} does not work with --neural")
-        from .neural_bench import measure_neural, print_neural_bench
+        from ..bench.neural import measure_neural, print_neural_bench
 
         speeds = measure_neural(device=device, replications=replications, repeats=repeats)
         print_json(speeds) if as_json else print_neural_bench(speeds)
@@ -80,12 +80,12 @@ def bench(
     if arms:
         if replications is not None or horizon is not None:
             raise BadParameter(f"{'--horizon' if replications is None else '--replications'} does not work with --arms")
-        from .arms_bench import measure_arms, print_arms_bench
+        from ..bench.arms import measure_arms, print_arms_bench
 
         grown = measure_arms(only, repeats=repeats)
         print_json(grown) if as_json else print_arms_bench(grown)
         return
-    from .bench import measure, print_bench
+    from ..bench.rounds import measure, print_bench
 
     rows = measure(only, replications=replications or 1000, horizon=horizon or 10_000, repeats=repeats)
     print_json(rows) if as_json else print_bench(rows)

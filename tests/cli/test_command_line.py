@@ -108,7 +108,7 @@ def test_lists_name_everything_with_its_source(bandits):
 def test_bench_prints_the_ratio_to_its_floor(bandits):
     rows = bandits("bench", "--only", "W1", "--replications", 64, "--horizon", 64, "--repeats", 1, "--json").json
     (row,) = rows
-    assert {"workload", "ns_per_run_step", "floor_ns", "ratio", "batch"} <= set(row)
+    assert {"workload", "ns_per_run_step", "floor_ns", "ratio", "batch", "ns_of_few", "ns_of_many_arms"} <= set(row)
     assert row["ratio"] == pytest.approx(row["ns_per_run_step"] / row["floor_ns"], rel=0.01)
 
 

@@ -10,7 +10,7 @@ import pytest
 import torch
 
 from bandits import trial
-from bandits.cli import neural_bench as bench
+from bandits.bench import neural as bench
 from bandits.errors import UsageError
 from bandits.experiments.diffusion.models.data import load_digits
 from bandits.experiments.diffusion.models.recipes import RECIPES

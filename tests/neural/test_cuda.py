@@ -12,7 +12,7 @@ from neural_fixtures import no_models_but_in
 from neural_models import TRIALS, named
 
 from bandits import trial
-from bandits.cli.neural_bench import BUSY_TARGET, measure_neural
+from bandits.bench.neural import BUSY_TARGET, measure_neural
 from bandits.experiments.diffusion.models.recipes import RECIPES
 from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.neural.errors import NumericalError
