@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import re
+from pathlib import Path
+
 import numpy as np
 
-from bandits import Problem
+from bandits import Problem, protocol
 from bandits.protocol import Abilities, Traits
 
 
@@ -33,3 +36,14 @@ def test_facts_of_a_problem_are_found_under_their_names():
     problem = Problem(n_arms=3, reward_range=(0.0, 1.0), n_learners=2)
     assert (problem.n_arms, problem.reward_range, problem.n_learners, problem.best_action) == (3, (0.0, 1.0), 2, None)
     np.testing.assert_array_equal(problem.best_list(np.array([[1.0], [3.0], [2.0]])), [[1]])
+
+
+def test_the_protocol_names_all_that_anybody_asks_an_agent_or_environment_for():
+    root = Path(__file__).parents[1]
+    files = [path for folder in ("bandits", "environments") for path in (root / folder).rglob("*.py")]
+    holder = r'(?:self\._)?(?:agent|player|environment|env|world)|lookup\("(?:agent|environment)", [\w.]+\)\.target'
+    asking = re.compile(rf'(?:method|getattr|hasattr)\((?:{holder}), "(\w+)"')
+    asked = {name for path in files for name in asking.findall(path.read_text())}
+    assert {"answer", "holds", "renewed", "state_size"} <= asked
+    named = set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", Path(protocol.__file__).read_text(), flags=re.M))
+    assert asked - named == set()

@@ -85,7 +85,7 @@ def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
     experiment = Experiment(
         name="bench", environments=[environment], agents=[agent], horizon=horizon, replications=size
     )
-    (cell,) = bench.cells()
+    (cell,) = experiment.cells()
     job = SimulationJob(cell, batch=size, compiled=True)
     job.run(0, 2)
     return partial(job.run, 0, size), size * horizon * environment.parameters.get("n_learners", 1)

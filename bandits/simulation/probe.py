@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ..errors import PlayError
-from ..protocol import Agent, Feedback, IntArray
+from ..protocol import Abilities, Agent, Feedback, IntArray
 
 __all__ = ["Play", "probe"]
 
@@ -50,6 +50,7 @@ class _Witness:
     ) -> None:
         self._agent, self._apart, self._end, self._rewards = agent, apart, time.monotonic() + seconds, rewards
         self.notes: dict[int, list[_Note]] = {lane: [] for lane in pairs}
+        self._chooses_points = Abilities.of(agent).chooses_points
         self._context: Any = None
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -74,7 +75,7 @@ class _Witness:
                 raise PlayError(f"the environment returned reward {got}, but declares reward_range=({low:g}, {high:g})")
         self._note(t, "context", self._context)  # the last one: how often it is asked depends on the batch
         self._note(t, "action", action)
-        if getattr(self._agent, "chooses_points", False):
+        if self._chooses_points:
             self._note(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
         for what in ("reward", "regret", "observations"):
             self._note(t, what, getattr(feedback, what, None))
