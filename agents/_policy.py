@@ -52,9 +52,9 @@ class ScorePolicy(Family):
         self._problem, self._tie = problem, streams.ties if tie == "random" else None
         self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
 
-    def largest(self, t: int, scores: FloatArray) -> IntArray:
+    def largest(self, t: int, index: FloatArray) -> IntArray:
         """The arm with the largest score, of those that are there: (K, B) to (B,)."""
-        return play_largest(self._problem, self._tie, t, scores, self._action, self._best)
+        return play_largest(self._problem, self._tie, t, index, self._action, self._best)
 
     def largest_number(self, t: int, scores: FloatArray) -> IntArray:
         """Like `largest`, and refuse scores that are not numbers: features can be anything."""

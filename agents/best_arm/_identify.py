@@ -24,6 +24,7 @@ __all__ = [
     "Threshold",
     "check_delta",
     "evidence_between",
+    "evidence_needed",
     "leader_of",
     "practical_evidence",
     "samples_so_far",
@@ -36,6 +37,11 @@ Threshold = Literal["practical", "proved"]
 def practical_evidence(samples: float, delta: float) -> float:
     """Evidence with which agents stop in practice: ``log((1 + log(samples)) / delta)``, for samples of all arms."""
     return log((1.0 + log(samples)) / delta)
+
+
+def evidence_needed(threshold: Threshold, t: int, n_arms: int, delta: float) -> float:
+    """Evidence with which an agent stops after t samples."""
+    return log(2.0 * t * max(n_arms - 1, 1) / delta) if threshold == "proved" else practical_evidence(float(t), delta)
 
 
 @inline
@@ -129,10 +135,7 @@ class FixedConfidence(Identifier):
 
     def stop_if_clear(self, t: int) -> None:
         """Answer by Chernoff's stopping rule, after t samples: `track_and_stop` has the formulas."""
-        if self.threshold == "proved":
-            needed = log(2.0 * t * (self.n_arms - 1) / self.delta)
-        else:
-            needed = practical_evidence(float(t), self.delta)
+        needed = evidence_needed(self.threshold, t, self.n_arms, self.delta)
         decide(self.mean, self.pulls, self._sd, needed, self.recommended)
 
 

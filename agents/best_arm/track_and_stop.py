@@ -29,9 +29,9 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.best_arm import optimal_weights
 
-from ._identify import FixedConfidence, Threshold, samples_so_far
+from ._identify import FixedConfidence, Threshold, evidence_needed, samples_so_far
 
-__all__ = ["TrackAndStop"]
+__all__ = ["Threshold", "TrackAndStop", "evidence_needed"]
 
 _PRECISION = 1e-4  # of the weights; one more sample moves the estimates by more
 

@@ -89,7 +89,7 @@ class LPThompson(ProgramPolicy):
     def choose(self, t: int) -> IntArray:
         side, action, leader = self.side, self._action, self._leader
         argmax(self.mean, leader, self._best)
-        thompson_gaussian.choose(self._key, t, self.mean, self.width, self._normals, action, self._best)
+        thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, action)
         lanes = np.flatnonzero(action != leader)
         if lanes.size:
             self.solve(lanes)

@@ -41,5 +41,5 @@ class PooledThompson(PooledPolicy):
         self._key, self._normals = streams.agent.key, np.empty((2, streams.size))
 
     def choose(self, t: int) -> IntArray:
-        thompson_gaussian.choose(self._key, t, self.mean, self.width, self._normals, self._action, self._best)
+        thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action

@@ -34,7 +34,7 @@ __all__ = ["ThompsonGaussian"]
 
 
 @kernel
-def largest_sample(
+def choose(
     key: Key, mean: FloatArray, width: FloatArray, normals: FloatArray, best: FloatArray, t: int, action: IntArray
 ) -> None:
     """Argmax of ``mean + width * normal``; arms that were never played come first. normals is scratch (2, B)."""
@@ -53,13 +53,6 @@ def largest_sample(
             better = sample > best[b]
             best[b] = sample if better else best[b]
             action[b] = k if better else action[b]
-
-
-def choose(
-    key: Key, t: int, mean: FloatArray, width: FloatArray, normals: FloatArray, action: IntArray, best: FloatArray
-) -> None:
-    """`largest_sample` for agents that pool observations."""
-    largest_sample(key, mean, width, normals, best, t, action)
 
 
 @kernel
@@ -107,7 +100,7 @@ class ThompsonGaussian:
         self._best = empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        largest_sample(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
+        choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -119,7 +112,7 @@ class ThompsonGaussian:
 
     def round_kernels(self, last: int) -> RoundKernels:
         return RoundKernels(
-            partial(largest_sample, self._key, self.mean, self.width, self._normals, self._best),
+            partial(choose, self._key, self.mean, self.width, self._normals, self._best),
             partial(absorb, self.mean, self.pulls, self.width, self.scale),
             self._action,
         )
