@@ -2,43 +2,72 @@
 
 from __future__ import annotations
 
-from typing import Annotated, get_args
+import inspect
+import sys
+from typing import TYPE_CHECKING, Annotated, get_args
 
 from typer import Argument, Exit, Option
 
 from ..errors import BadParameter
 from ..text.tables import print_table
-from ..text.terminal import print_json
+from ..text.terminal import print_json, say
 from .options import AsJson, Device, Plugins
+
+if TYPE_CHECKING:
+    from ..registry import Entry
 
 __all__ = ["bench", "doctor", "list_"]
 
 
 def list_(
     what: Annotated[str, Argument(help="agents, environments, experiments, trials or recipes; default: all.")] = "all",
+    name: Annotated[str | None, Argument(help="Explain only this one, with its parameters.")] = None,
     plugin: Plugins = [],
     as_json: AsJson = False,
 ) -> None:
-    """List agents, environments, experiments, trials and recipes.
+    """List agents, environments, experiments, trials and recipes, or explain one of them.
 
     Example: bandits list agents
     """
-    from ..registry import Kind, entries
+    from ..registry import Kind, entries, lookup
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what != "all" and what not in kinds:
         raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all")
-    groups = {
-        group: [{"name": entry.name, "summary": entry.summary, "source": entry.source} for entry in entries(kind)]
-        for group, kind in kinds.items()
-        if what in (group, "all")
-    }
+    if name is not None:
+        if what == "all":
+            raise BadParameter(f"say what '{name}' is, as in: bandits list agents {name}")
+        _explain(lookup(kinds[what], name), as_json)
+        return
+    groups = {group: [*map(_record, entries(kind))] for group, kind in kinds.items() if what in (group, "all")}
     if as_json:
         print_json(groups)
         return
     for group, records in groups.items():
         rows = [list(record.values()) for record in records]
         print_table(f"{group} ({len(rows)})", ["name", "what it is", "source"], rows, right=())
+
+
+def _explain(entry: Entry, as_json: bool) -> None:
+    """Print what a file of the package says of itself, the docstring of the class, and its parameters."""
+    is_class = inspect.isclass(entry.target)
+    accepted = inspect.signature(entry.target).parameters.values() if is_class else ()
+    keywords = [p for p in accepted if p.kind is p.KEYWORD_ONLY]
+    defaults = {p.name: "needed" if p.default is p.empty else repr(p.default) for p in keywords}
+    module = sys.modules.get(entry.origin) if entry.origin.startswith("bandits.") else None
+    documented = [module, entry.target if is_class else None]
+    text = "\n\n".join(inspect.getdoc(each) or "" for each in documented if each is not None).strip() or entry.summary
+    if as_json:
+        print_json(_record(entry) | {"text": text, "parameters": defaults})
+        return
+    for line in text.splitlines():
+        say(line)
+    if defaults:
+        print_table("", ["parameter", "default"], [*defaults.items()], right=())
+
+
+def _record(entry: Entry) -> dict[str, str]:
+    return {"name": entry.name, "summary": entry.summary, "source": entry.source}
 
 
 def bench(

@@ -5,6 +5,7 @@ The studies lie below `cli`. Each gives its result as plain data for ``--json``,
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Literal
@@ -12,8 +13,9 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 from typer import Argument, Option
 
 from ..errors import BadParameter, RunFolderError
+from ..text.numbers import for_json
 from ..text.tables import Parts, print_parts
-from ..text.terminal import print_json, remark, say
+from ..text.terminal import hand_over, remark, say
 from ..text.wording import count
 from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
 from .typed_numbers import read_means, read_rates, read_sigma, share
@@ -74,7 +76,8 @@ class Playing:
 
 
 def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
-    print_json(data) if as_json else print_parts(parts)
+    """Not by `print_json`: scripts read Infinity where no number of replications would separate two agents."""
+    hand_over(json.dumps(data)) if as_json else print_parts(parts)
 
 
 def _columns(text: str | None) -> list[str] | None:
@@ -258,7 +261,7 @@ def bound(
 
     arms = read_means(means)
     result = InstanceBound(arms, read_sigma(sigma, len(arms)), kind, horizon)
-    _print(result.as_json(), result.parts(), as_json)
+    _print(for_json(result.as_json()), result.parts(), as_json)
 
 
 def failures(

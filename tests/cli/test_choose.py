@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 
 import pytest
@@ -29,11 +28,11 @@ def test_the_best_comes_first_and_words_say_what_may_be_as_good(bandits, tmp_pat
     assert "3 arms, clicked by 10 % to 90 % of 300 visitors" in printed
 
 
-def test_agents_that_play_alike_give_json_that_every_parser_reads(bandits):
+def test_agents_that_play_alike_need_infinitely_many_replications(bandits):
     """In two rounds both try each arm once: infinitely many replications would be needed to separate them."""
     printed = bandits("choose", "--arms", 2, "--rates", "1%,5%", *SMALL, "--visitors=2", "--agents=ucb1,moss", "--json")
-    (pair,) = json.loads(printed.out, parse_constant=pytest.fail)["pairs"]
-    assert pair["replications_90"] is None
+    (pair,) = printed.json["pairs"]
+    assert pair["replications_90"] == float("inf")
 
 
 def test_the_best_possible_play_is_tried_where_it_can_be_planned():

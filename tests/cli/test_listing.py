@@ -57,3 +57,17 @@ except SystemExit:
     loaded = set(done.stderr.split())
     assert "bandits.cli" in loaded
     assert not loaded & unneeded
+
+
+def test_one_name_is_explained_with_its_formula_and_parameters(bandits):
+    explained = bandits("list", "agents", "ucb_v")
+    assert "sqrt(2 variance[a] zeta log(t) / pulls[a])" in explained.out
+    assert bandits("list", "agents", "ucb_v", "--json").json["parameters"] == {
+        "zeta": "1.0",
+        "c": "1.0",
+        "tie": "'first'",
+    }
+    assert bandits("list", "experiments", "quickstart").code == 0
+    unknown = bandits("list", "agents", "ubc1")
+    assert unknown.code == 2
+    assert "'ucb1'" in unknown.err
