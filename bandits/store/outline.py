@@ -37,8 +37,8 @@ class Outline:
     @classmethod
     def of(cls, t: IntArray, values: FloatArray) -> Outline:
         """The outline of values (R, C) at rounds t, with R >= 1."""
-        late = last_decades(t)
-        mean, slopes = values.mean(axis=0), log_slopes(t[late], values[:, late])
+        late = int(last_decades(t).argmax())
+        mean, slopes = values.mean(axis=0), log_slopes(t[late:], values[:, late:])
         centred = values - mean
         squares = np.append(np.einsum("rc,rc->c", centred, centred), len(slopes) * slopes.var())
         return cls(values[:, -1].copy(), np.append(mean, slopes.mean()), squares)  # a view would keep all values
