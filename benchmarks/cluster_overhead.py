@@ -39,7 +39,7 @@ def cpu_seconds(cluster: int) -> Counter[str]:
     seconds, of_cluster = Counter[str](), psutil.Process(cluster).children(recursive=True)
     for process in (psutil.Process(), *psutil.Process().children(recursive=True)):
         with suppress(psutil.Error):
-            if not process.name().startswith("ray::"):  # the workers, which play
+            if not process.name().startswith(("ray::execute", "ray::IDLE")):  # workers, which play
                 seconds["Ray's services" if process in of_cluster else "the run"] += sum(process.cpu_times()[:2])
     return seconds
 

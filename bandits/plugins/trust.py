@@ -25,7 +25,7 @@ __all__ = ["load_plugins_of", "signature"]
 _KEY_BYTES = 32
 
 
-def load_plugins_of(facts: Mapping[str, Any], place: str) -> list[str]:
+def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
     """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
 
     A plug-in that was named now stands in for a recorded one with the same file name or content.
@@ -42,23 +42,23 @@ def load_plugins_of(facts: Mapping[str, Any], place: str) -> list[str]:
         files = [file for plugin in recorded for file in (plugin, *plugin.get("imports", ()))]
         hashes = {str(file["path"]): str(file["sha256"]) for file in files}
     except (KeyError, TypeError, AttributeError) as error:
-        raise RunFolderError(f"{place}/run.json was not written by bandits, or was edited: its plug-ins") from error
+        raise RunFolderError(f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins") from error
     named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
     elsewhere = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
     for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
         if Path(path).name not in elsewhere and hashes[path] not in elsewhere.values():
-            _check_ours(path, path in named or _is_signed(path, signed), place)
+            _check_ours(path, path in named or _is_signed(path, signed), run_path)
             load_plugin(path)
     remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
     return [f"{name} {remark}" for name in _changed(hashes)]
 
 
-def _check_ours(path: str, known: bool, place: str) -> None:
+def _check_ours(path: str, trusted: bool, run_path: str) -> None:
     if not Path(path).is_file():
         raise PluginError(f"the run used the plug-in {path}, which no longer exists: pass it with --plugin")
-    if not known:
+    if not trusted:
         raise PluginError(
-            f"{place} needs the plug-in {path}, which you have not run before: read it, then allow it "
+            f"{run_path} needs the plug-in {path}, which you have not run before: read it, then allow it "
             f"with --plugin {shlex.quote(path)}"
         )
 

@@ -136,9 +136,9 @@ def _begin(experiment: NeuralExperiment, out: str | Path | None, *how: Any) -> R
     return resume(out, *how, **first)
 
 
-def _record(place: str, search: Mapping[str, Any]) -> None:
+def _record(path: str, search: Mapping[str, Any]) -> None:
     """Write into run.json what the search is for: trials have more replications than the experiment declares."""
-    folder = RunFolder.open(place)
+    folder = RunFolder.open(path)
     folder.write_facts(folder.facts() | {"tuned": dict(search)})
 
 
@@ -147,9 +147,9 @@ def _failed(run: Run, trials: Sequence[TrialCell]) -> set[str]:
     return {trial.key for trial in trials} & {*run.waiting, *(failure.cell for failure in run.failures)}
 
 
-def _spent(place: str) -> list[int]:
+def _spent(path: str) -> list[int]:
     """Replications that each trial has in the log."""
-    log = load(place)
+    log = load(path)
     return [len(set(log.rows(facts)["replication"].to_pylist())) for facts in log.trials]
 
 
@@ -176,19 +176,19 @@ class _Goal:
         self._metric, self._sign, self._noise = metric, 1.0 if metric in more else -1.0, 0.0
         self.finite = [True] * len(trials)
 
-    def scores(self, place: str, asked: Sequence[int]) -> list[FloatArray]:
+    def scores(self, path: str, asked: Sequence[int]) -> list[FloatArray]:
         """The last value of every replication that was asked for, by trial.
 
         A trial that lacks a finite value gets none above the worst of all, so that every other trial is better.
         """
-        log = load(place)
+        log = load(path)
         by_trial = [np.full(n, np.nan) for n in asked]
         for facts, values in zip(log.trials, by_trial, strict=True):
             last = log.last(facts, self._metric) if log.rows(facts).num_rows else {}  # nothing, if all of it failed
             values[:] = [self._sign * last.get(r, math.nan) for r in range(len(values))]
         finite = np.concatenate([values[np.isfinite(values)] for values in by_trial])
         if not finite.size:
-            raise NotLogged(f"{self._metric} is NaN or infinite in all replications of {place}: no trial is the best")
+            raise NotLogged(f"{self._metric} is NaN or infinite in all replications of {path}: no trial is the best")
         self._noise = self._noise or _noise(by_trial) or float(finite.std()) or 1.0
         least = finite.min()
         self.finite = [bool(np.isfinite(values).all()) for values in by_trial]

@@ -82,13 +82,8 @@ def start_until_separated(
 ) -> Run:
     """Run an experiment until every pair of agents is settled, or until ``rule.most`` replications.
 
-    Args:
-        experiment: What to run; its replications are replaced by those of the looks.
-        rule: When to look and what to claim.
-        out: As for `bandits.runs.start`.
-        settings: As for `bandits.runs.start`.
-        progress: Returns a new progress display; called for each look.
-        batch: As for `bandits.runs.start`.
+    The looks replace the experiment's own number of replications. ``progress`` returns a new progress display, and is
+    called for each look. The other arguments are those of `bandits.runs.start`.
 
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
@@ -111,14 +106,8 @@ def continue_until_separated(
 ) -> Run:
     """Continue a run with its rule. For a run with a fixed number of replications R, the first look is at R.
 
-    Args:
-        place: Run folder.
-        most: No look beyond this many replications; by default what the run was started with.
-        alpha: For a run of fixed size; a run that was started until separated keeps its own.
-        margin: The same.
-        settings: As for `start_until_separated`.
-        progress: As for `start_until_separated`.
-        batch: As for `start_until_separated`.
+    ``most`` replaces the limit that the run was started with. ``alpha`` and ``margin`` are for a run of fixed size: one
+    that was started until separated keeps its own. The other arguments are those of `start_until_separated`.
 
     Raises:
         UsageError: The run cannot be continued, or another alpha or margin is asked for than it was started with.
@@ -202,9 +191,9 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     return replace(rule, column="samples" if all_stop else "regret")
 
 
-def _record(place: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:
+def _record(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:
     """Write down the looks. The run is not complete before the last of them, for whoever watches it."""
-    folder = RunFolder.open(place)
+    folder = RunFolder.open(path)
     facts: dict[str, Any] = folder.facts()
     if facts["status"] in ("running", "complete"):
         facts["status"] = "complete" if over else "running"
