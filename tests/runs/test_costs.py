@@ -51,3 +51,8 @@ def test_a_dry_run_writes_nothing(bandits, tmp_path):
     assert first == "2 cells, 40 replications in all, 500 rounds each"
     assert core.startswith("core time ") and wall.endswith(" on 1 core") and log.endswith(" kB in 2 files")
     assert not list(tmp_path.iterdir())
+
+
+def test_an_agent_that_stops_costs_the_same_however_far_away_the_horizon_is():
+    stops = STUDY.replace(agents=[agent("lucb")], environments=[environment("bernoulli", means=[0.9, 0.1])])
+    assert costs.predict(stops.replace(horizon=10**9), ONE).core_seconds < 1000  # to the horizon: half a day
