@@ -200,11 +200,11 @@ def _part(text: str) -> tuple[int, int]:
 
 def merge(
     runs: Annotated[
-        list[str], Argument(metavar="RUN...", parser=path, help="Parts that 'bandits run --part K/N' wrote.")
+        list[str], Argument(metavar="RUN...", parser=path, help="Runs of one experiment, such as those of --part K/N.")
     ],
     out: Annotated[str, Option(metavar="FOLDER", parser=path, help="New folder for the whole run.")],
 ) -> None:
-    """Join parts of a run that were played apart.
+    """Join runs that were played apart: with other replications, agents, environments or seeds.
 
     Example: bandits merge results/part-* --out results/whole
     """

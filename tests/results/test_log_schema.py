@@ -124,7 +124,7 @@ def make_runs(bandits, plugin):
     broken = ("--plugin", mine, "--agent", "broken", "--only", "broken")
     assert bandits("run", "quickstart", *small, *chosen, *broken, "--pulls", "--out", "failed").code == 1
     assert bandits("run", study, "--quiet", "--until-separated", "--max-replications", 200, "--out", "titled").code == 0
-    assert bandits("run", "collaborative_quick", *small, "--per-learner", "--out", "gossip").code == 0
+    assert bandits("run", "collaborative_quick", *small, "--per-learner", "--part", "1/1", "--out", "gossip").code == 0
     joint = ("--shuffle-arms", "--sweep", "gaussian.sd,ucb1.c=[1,2]")
     blocks = ("--replications", 400, "--log", "summary")
     assert bandits("run", "quickstart", *small, *chosen, *joint, *blocks, "--report", "--out", "damaged").code == 0
