@@ -180,7 +180,7 @@ def test_methods_run_on_the_adapter_in_any_batch(model, condition, method):
         operator, y = problem(model, samples)
         parameters = {"cond": condition, "steps": 2, "offset": 1}
         if method is stsl:  # inversion through a random network multiplies rounding by more than the tolerance
-            parameters["start_from"] = "gaussian"
+            parameters |= {"start_from": "gaussian", "inner": 2}
         return method(model, model, operator, y, Noise(0, samples), model.schedule, **parameters)
 
     three, one = run([0, 1, 2]), run([1])

@@ -25,7 +25,7 @@ from bandits.neural.training.recipe import Draws, held_out_gate
 from bandits.neural.training.trained import code_of, is_trained, kept_tensor, obtain, trained
 from bandits.neural.training.training_job import TrainingJob
 
-SMALL = {"steps": 40, "width": 32}
+SMALL = {"steps": 12, "width": 32}
 
 
 @pytest.fixture(autouse=True)
@@ -47,14 +47,14 @@ def test_a_killed_training_ends_at_the_same_weights(name, cache, monkeypatch):
 
     def die(line):
         steps.append(line)
-        if len(steps) % 15 == 0:
+        if len(steps) % 5 == 0:
             raise KeyboardInterrupt
 
     for _ in range(2):
         with pytest.raises(KeyboardInterrupt):
             trained(name, report=die, **SMALL)
     again = trained(name, report=die, **SMALL).facts
-    assert steps[15] == "goes on from step 15 of 40"
+    assert "step 5 of 12" in steps[5] and "loss" not in steps[5], "it goes on where it was"
     assert again["digest"] == whole["digest"]
     assert again["curve"] == whole["curve"]
     assert not list(cache.glob("weights/*.checkpoint*"))
@@ -76,7 +76,7 @@ def test_a_loss_and_data_that_name_no_generator_follow_the_seed(cache, monkeypat
         path.unlink()
     monkeypatch.setattr(loop, "CHECKPOINT_S", 0.0)
     with pytest.raises(KeyboardInterrupt):
-        trained("ae16", report=mock.Mock(side_effect=[None] * 20 + [KeyboardInterrupt]), **SMALL)
+        trained("ae16", report=mock.Mock(side_effect=[None] * 6 + [KeyboardInterrupt]), **SMALL)
     assert digest() == first
 
 

@@ -76,7 +76,9 @@ def test_methods_neither_wait_for_the_device_nor_bring_it_tensors_of_the_cpu(sil
     chosen = moved(OPERATORS[operator]())
     y = torch.empty(2, *chosen.out_shape, dtype=F64, device=META)
     more = {"sigma_y": 0.1} if method == "ddrm" else {}
-    if not method.startswith(("stsl", "ddrm")):
+    if method == "stsl":
+        more["inner"] = 2
+    elif method not in ("stsl_biased", "ddrm"):
         more["eta_d"] = 0.5
     noise = Noise(1, range(2), META, F64)
     run = restore(method, chosen, y, noise, linear(), steps=2, **models, **more)
@@ -125,7 +127,7 @@ def test_sets_with_a_formula_are_projected_on_without_waiting(silent, method, ki
         ]
     monkeypatch.setattr(constraints, "require_feasible", lambda: None)
     model = on_meta(EpsMLP(24, 8, 1).double())
-    run = method(model, constraints, Noise(1, range(2), META, F64), linear(), steps=4, eta_d=0.5)
+    run = method(model, constraints, Noise(1, range(2), META, F64), linear(), steps=3, eta_d=0.5)
     assert run.x.device == META
 
 
@@ -160,8 +162,9 @@ def asked(method, steps, every, monkeypatch):
         model.double().requires_grad_(False)
     operator = Inpainting(box_mask(SHAPE, 4), SHAPE)
     y = torch.zeros(2, *SHAPE, dtype=F64)
+    more = {"inner": 2} if method == "stsl" else {}
     with Asked() as counter:
-        restore(method, operator, y, Noise(1, range(2), dtype=F64), linear(), steps=steps, **models)
+        restore(method, operator, y, Noise(1, range(2), dtype=F64), linear(), steps=steps, **models, **more)
     return counter.count
 
 

@@ -61,8 +61,8 @@ def test_replications_do_not_depend_on_their_batch(method):
 
 @pytest.mark.parametrize(("method", "prior"), [("cps", "ts_eps"), ("cps", "ts_conv"), ("cop", "ts_eps")])
 @pytest.mark.usefixtures("in_brief")
-def test_each_replication_has_the_network_of_its_number(method, prior, tmp_path, monkeypatch):
-    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path))
+def test_each_replication_has_the_network_of_its_number(method, prior, tmp_path_factory, monkeypatch):
+    monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "series"))
     networks = {"models": 2, "train_steps": 3, "prior": prior}
     assert [need.seed for need in ConstrainedSeries(**networks).needs()] == [0, 1]
     assert ConstrainedSeries(**networks).networks == 2, "intervals are over networks, too"

@@ -7,6 +7,7 @@ example of each method runs on it, too: that takes minutes on a GPU.
 from __future__ import annotations
 
 import os
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -36,31 +37,37 @@ REAL = os.environ.get("BANDITS_STABLE_DIFFUSION")
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 
 
-def restored(trial_, replications, monkeypatch):
+def restored(trial_, replications):
     """Images that a trial restores, before they are made small for the report."""
-    found = []
-    monkeypatch.setattr(trial_, "_log", lambda batch, run, x, operator, truth: found.append(run.x))
-    trial_.run(Batch(1, replications, torch.device("cpu"), MODELS))
-    return found[0]
+    runs, restore = [], restoration.restore
+
+    def noted(*arguments, **parameters):
+        runs.append(restore(*arguments, **parameters))
+        return runs[-1]
+
+    with mock.patch.object(restoration, "restore", noted):
+        trial_.run(Batch(1, replications, torch.device("cpu"), MODELS))
+    return runs[0].x
 
 
 @pytest.mark.parametrize("method", LATENT)
-def test_what_is_restored_does_not_depend_on_the_batch(pipeline, monkeypatch, method):
+def test_what_is_restored_does_not_depend_on_the_batch(pipeline, method):
     """STSL starts from noise: its inversion through a random network takes rounding to about 2e-5."""
     options = {"start_from": "gaussian"} if method.startswith("stsl") else {}
+    options |= {"inner": 2} if method == "stsl" else {}
     one = RestorePhotographs(model=str(pipeline), method=method, operator="motion_blur", steps=2, options=options)
-    three = restored(one, [4, 5, 6], monkeypatch)
+    three = restored(one, [4, 5, 6])
     assert three.shape == (3, 3, 16, 16)
-    alone = restored(one, [5], monkeypatch)
+    alone = restored(one, [5])
     assert float((three[1] - alone[0]).abs().max()) < 1e-5 * max(1.0, float(alone.abs().max()))
 
 
 @pytest.mark.parametrize("method", ["psld", "stsl"])
-def test_in_float64_the_batch_does_not_matter_wherever_a_method_starts(pipeline, monkeypatch, method):
+def test_in_float64_the_batch_does_not_matter_wherever_a_method_starts(pipeline, method):
     one = RestorePhotographs(model=str(pipeline), method=method, operator="motion_blur", steps=2, dtype="float64")
-    three = restored(one, range(3), monkeypatch)
+    three = restored(one, range(3))
     assert three.dtype == torch.float64
-    assert float((three[2] - restored(one, [2], monkeypatch)[0]).abs().max()) < 1e-9
+    assert float((three[2] - restored(one, [2])[0]).abs().max()) < 1e-9
 
 
 def test_the_last_alpha_the_offset_and_the_empty_prompt_are_the_pipelines(pipeline, monkeypatch):
@@ -94,10 +101,10 @@ def test_as_many_steps_as_indices_start_at_the_last_one(pipeline):
 
 
 @pytest.mark.parametrize("changes", [{"dtype": "bfloat16"}, {"dtype": "float64"}, {"checkpointing": True}])
-def test_number_format_and_checkpointing_change_little(pipeline, monkeypatch, changes):
+def test_number_format_and_checkpointing_change_little(pipeline, changes):
     given = {"model": str(pipeline), "operator": "box", "steps": 3}
-    plain = restored(RestorePhotographs(**given), [0], monkeypatch)
-    other = restored(RestorePhotographs(**given, **changes), [0], monkeypatch)
+    plain = restored(RestorePhotographs(**given), [0])
+    other = restored(RestorePhotographs(**given, **changes), [0])
     tolerance = 0.2 if changes.get("dtype") == "bfloat16" else 1e-5
     assert float((plain - other).abs().max()) < tolerance * float(plain.abs().max())
     assert ("dtype" in changes) is not torch.equal(plain, other)
