@@ -48,7 +48,8 @@ def test_a_trial_that_trains_an_adapter(ran):
 def test_tensorboard_shows_what_a_trial_logs(ran, tmp_path, monkeypatch):
     events = pytest.importorskip("tensorboard.backend.event_processing.event_accumulator", reason="no tensorboard")
     monkeypatch.chdir(tmp_path)
-    (listener,) = [block.text for block in snippets.blocks(PAGE) if block.file == "to_tensorboard.py"]
+    page = snippets.ROOT / "docs/long-trials.md"
+    (listener,) = [block.text for block in snippets.blocks(page) if block.file == "to_tensorboard.py"]
     (tmp_path / "to_tensorboard.py").write_text(listener)
     load_plugin(tmp_path / "to_tensorboard.py")
     log = ran("my_trial.py", trial("my_trial"), replications=2)
