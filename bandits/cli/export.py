@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from ..errors import BadParameter, RunFolderError, did_you_mean
-from ..results import pairs, summaries, trial_summaries
+from ..results import pairs, summaries
+from ..results.trials import summaries as trial_summaries
 from ..statistics.comparison import LARGER_IS_BETTER
 from ..text.numbers import number
 from ..text.wording import visible

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..results.claims import answers, in_one_sentence
+from ..results.trials.claims import in_one_sentence, outcomes_of
 from ..statistics.comparison import Comparison, reference_of
 from ..text.numbers import with_error
 from ..text.terminal import say
@@ -21,7 +21,7 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
     """The claim of the experiment, and one sentence on what this run says of it."""
     if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
         say(f"Claim: {claim}")
-    if sentence := in_one_sentence(answers(opened, comparisons)):
+    if sentence := in_one_sentence(outcomes_of(opened, comparisons)):
         say(f"This run: {sentence}.")
 
 

@@ -276,7 +276,7 @@ def plot(
 
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
-    from ..plots.files import save_answer, save_kinds
+    from ..plots.files import save_kinds, save_overview
     from ..results.log import load_regret
 
     choices: dict[str, Any] = {"log": log, "band": band, "at": at, "reference": reference, "against": against}
@@ -286,7 +286,7 @@ def plot(
         if any(value not in (None, "auto") for value in options) or style != "default":
             raise BadParameter("--kind answer takes no option but --out")
         opened = selection.load([run])
-        say(save_answer(opened, run, out))
+        say(save_overview(opened, run, out))
         _name_damaged(opened)
         return
     opened = load_regret(run, skip_damaged=selection.skip_damaged)
@@ -301,16 +301,18 @@ def plot(
         remark(f"left out: {line}")
 
 
-def report(run: RunPath, skip_damaged: SkipDamaged = False) -> None:
+def report(runs: RunPaths, skip_damaged: SkipDamaged = False) -> None:
     """Write report.html: one page with all tables and figures.
+
+    Several runs are read as one; their report is together/report.html in the first.
 
     Example: bandits report results/quickstart-20260101T000000Z
     """
     from ..report.write import write_report_of
     from ..results.log import load
 
-    opened = load([run], skip_damaged=skip_damaged)
-    written = write_report_of(opened, run)
+    opened = load(runs, skip_damaged=skip_damaged)
+    written = write_report_of(opened, " ".join(runs))
     _name_damaged(opened)
     say(written)
 

@@ -11,7 +11,7 @@ from rich.text import Text
 from ..results.identification import apart
 from ..results.log import Log
 from ..results.tables import pivot_tables, summary_notes, summary_tables
-from ..results.trial_summaries import ranked
+from ..results.trials.summaries import ranked
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
 from ..text.labels import tell_apart, wrapped

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 from ..errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ..protocol import method
 from ..registry import lookup
-from ..results.arms import LISTS
+from ..results.trials.variants import LISTS
 from ..simulation.specs import Spec, key_of, written
 from . import NOISE_VERSION, checks
 from .training.declared import changed

@@ -18,7 +18,7 @@ from .style import STYLES, using
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["Saved", "as_svg", "save", "save_answer", "save_kinds", "save_regret"]
+__all__ = ["Saved", "as_svg", "save", "save_kinds", "save_overview", "save_regret"]
 
 _DPI = {"default": 150, "publication": 300}  # of PNG files, and of pictures of bands inside the others
 
@@ -127,13 +127,13 @@ def save_regret(
     return save(place, "regret", out, agents=agents, log=log)
 
 
-def save_answer(opened: Log | NeuralLog, place: str | Path, out: Path | None = None) -> Path:
-    """Draw the overview of a neural run into a file (`bandits.plots.answer`), and return its path.
+def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None = None) -> Path:
+    """Draw the overview of a neural run into a file (`bandits.plots.trials.overview`), and return its path.
 
     Raises:
         NotLogged: The run is not neural, or compares nothing.
     """
-    from .answer import draw_overview
+    from .trials.overview import draw_overview
 
     if not isinstance(opened, NeuralLog):
         raise NotLogged(f"{place} is not a neural run: an answer is drawn of those alone")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ..results.claims import by_task, representatives
 from ..results.trial_log import NeuralLog
+from ..results.trials.claims import by_task, representatives
 from ..text.html import Html, html, joined
 from ..text.numbers import count_text
 

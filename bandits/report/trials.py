@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..errors import DamagedPart, NotLogged
-from ..results.claims import Answer, answers, in_one_sentence
 from ..results.trial_log import NeuralLog
-from ..results.trial_summaries import ranked
+from ..results.trials.claims import Outcome, in_one_sentence, outcomes_of
+from ..results.trials.summaries import ranked
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
 from ..text.html import Html, html, joined
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
@@ -42,10 +42,10 @@ OPEN = ("quality", "pictures")  # the others are folded
 def neural_figures(opened: NeuralLog) -> dict[str, str]:
     """SVG of each kind of figure that the run holds."""
     from ..plots.files import as_svg
-    from ..plots.gains import draw_gains
-    from ..plots.pictures import draw_pictures
-    from ..plots.quality import draw_quality
-    from ..plots.trials import draw_steps
+    from ..plots.trials.gains import draw_gains
+    from ..plots.trials.pictures import draw_pictures
+    from ..plots.trials.quality import draw_quality
+    from ..plots.trials.steps import draw_steps
 
     drawn = {}
     for kind, draw in zip(FIGURES, (draw_quality, draw_pictures, draw_gains, draw_steps), strict=True):
@@ -68,9 +68,9 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         figures: SVG by kind of figure.
     """
     comparisons = _comparisons(opened)
-    outcomes = answers(opened, comparisons)
+    outcomes = outcomes_of(opened, comparisons)
     body = [
-        header(facts, "", _size(facts)),
+        header(facts, f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER, _size(facts)),
         *trouble(facts, opened.damaged),
         _claim(facts["experiment"].get("claim"), outcomes),
         *_drawn(figures, OPEN),
@@ -87,10 +87,9 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     return document(facts["experiment"]["name"], joined(body, "\n"), {})
 
 
-def _claim(claim: str | None, outcomes: Sequence[Answer]) -> Html:
+def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
     """The claim of the experiment, and what came out in each task."""
     parts = [html("<p><b>Claim:</b> {claim}</p>", claim=claim)] if claim else []
-    parts += [html("<p class=winner>{line}</p>", line=f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER)]
     parts += notes([HOW_SURE] if outcomes else [])
     if len(outcomes) > 1:
         parts.append(fold("Task by task", as_list([f"{outcome.task}: {outcome.line}" for outcome in outcomes])))

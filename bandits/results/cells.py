@@ -13,8 +13,8 @@ import pyarrow as pa
 
 from ..errors import BadParameter, did_you_mean
 from ..protocol import Bound, IntArray
-from .arms import READINGS
 from .grouping import grouped
+from .trials.variants import READINGS
 
 __all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
 

@@ -23,11 +23,11 @@ from numpy.typing import NDArray
 
 from ..errors import BadParameter, NotLogged, did_you_mean
 from ..store.run_folder import RunFolder, why_empty
-from . import trial_summaries
-from .arms import LISTS, TrialFacts, inside
 from .cells import seconds_each
 from .grouping import grouped
-from .trial_records import TrialRecords
+from .trials import summaries as trial_summaries
+from .trials.records import TrialRecords
+from .trials.variants import LISTS, TrialFacts, inside
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -13,10 +13,10 @@ import pytest
 
 from bandits import NeuralExperiment, load, register_trial, trial
 from bandits.errors import BadParameter, NotLogged
-from bandits.plots import gains
+from bandits.plots.trials import gains
 from bandits.plugins import load_plugin
-from bandits.results import trial_summaries
-from bandits.results.arms import Values
+from bandits.results.trials import summaries as trial_summaries
+from bandits.results.trials.variants import Values
 from bandits.runs import start
 from bandits.scheduler import Settings
 from bandits.statistics.comparison import Sample, compare_samples

@@ -14,9 +14,9 @@ import pytest
 
 from bandits import NeuralExperiment, load, trial
 from bandits.errors import BadParameter
-from bandits.plots.quality import draw_quality
+from bandits.plots.trials.quality import draw_quality
 from bandits.plugins import load_plugin
-from bandits.results.claims import Answer, answers, in_one_sentence
+from bandits.results.trials.claims import Outcome, in_one_sentence, outcomes_of
 from bandits.runs import start, verify
 from bandits.statistics.comparison import Gain
 from bandits.store.parts import encode
@@ -110,10 +110,10 @@ def test_a_run_ends_with_its_answer(bandits, place):
     ]
 
 
-def test_the_report_is_claim_verdict_quality_pictures_and_then_folded_tables(bandits, place):
+def test_the_report_is_verdict_claim_quality_pictures_and_then_folded_tables(bandits, place):
     assert bandits("report", place).code == 0
     page = (place / "report.html").read_text()
-    order = ["beats the old one &lt;everywhere&gt;", "new is better than old by", 'alt="figure: quality"']
+    order = ["new is better than old by", "beats the old one &lt;everywhere&gt;", 'alt="figure: quality"']
     order += ['alt="figure: pictures"', "<summary>health</summary>", "<summary>appetite</summary>"]
     order += [
         "The same for every trial of a task: debts",
@@ -139,7 +139,7 @@ def test_controls_far_below_the_others_are_named_once_and_below_each_other(share
 def test_without_a_declared_arm_the_best_contender_meets_the_next(finished):
     log = load(finished / "run")
     log.cells = [replace(facts, claimed=False, reference=False) for facts in log.cells]
-    answer, _ = answers(log, log.comparisons())
+    answer, _ = outcomes_of(log, log.comparisons())
     assert (answer.about, answer.other, answer.metric) == ("new", "odd", "health")
     gap = log.to_pandas("health").pivot_table(index="replication", columns="trial", values="value")
     assert answer.gain.mean == pytest.approx(
@@ -156,13 +156,13 @@ def test_the_sentence_names_what_tells_two_arms_apart(shared):
             trials = [trial("cure", method=method, visits=visits) for method, visits in arms]
             start(NeuralExperiment(name="few", trials=trials, replications=3), here.path / "run")
             log = load(here.path / "run")
-            (one,) = answers(log, log.comparisons())
+            (one,) = outcomes_of(log, log.comparisons())
             found[name] = set(one.methods)
     assert found == {"methods": {"old", "new"}, "visits": {"visits=1.0", "visits=2.0"}}
 
 
-def answer(mean: float, separated: bool) -> Answer:
-    return Answer("t", "psnr", "a", "b", Gain(mean, mean - 1, mean + 1, 0.01, separated), ("a", "b"))
+def answer(mean: float, separated: bool) -> Outcome:
+    return Outcome("t", "psnr", "a", "b", Gain(mean, mean - 1, mean + 1, 0.01, separated), ("a", "b"))
 
 
 def test_many_tasks_are_counted():

@@ -85,7 +85,7 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     refused = bandits("plot", run, "--kind", "answer", "--agents", "ucb1")
     assert refused.code == 2
     assert "--kind answer takes no option but --out" in refused.err
-    monkeypatch.setattr("bandits.plots.answer.kept_by_task", lambda opened: {})
+    monkeypatch.setattr("bandits.plots.trials.overview.kept_by_task", lambda opened: {})
     assert bandits("plot", run, "--kind", "answer", "--out", tmp_path / "no_pictures.svg").code == 0
 
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import NeuralExperiment, load, trial
-from bandits.plots import pictures
+from bandits.plots.trials import pictures
 from bandits.plugins import load_plugin
 from bandits.runs import start
 

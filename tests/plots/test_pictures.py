@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits.plots import as_svg, pictures
+from bandits.plots import as_svg
+from bandits.plots.trials import pictures
 
 
 @pytest.mark.parametrize("task", ["operator=random", "operator=a_long_name_of_an_operator"])

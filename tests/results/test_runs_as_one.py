@@ -86,7 +86,7 @@ def test_parts_are_reported_as_complete_once_all_are_there(bandits):
     for k in (1, 2, 3):
         small = ("--only", "ucb1", "--horizon", 20, "--replications", 12, "--backend", "serial")
         assert bandits("run", "quickstart", *small, "--part", f"{k}/3", "--out", f"part-{k}").code == 0
-    assert "<b>complete" in Path(bandits("report", "part-*").out.strip()).read_text()
+    assert "<b>complete" in Path(bandits("report", "part-1", "part-2", "part-3").out.strip()).read_text()
     shutil.rmtree("part-2")
     assert "<b>incomplete" in Path(bandits("report", "part-*").out.strip()).read_text()
 

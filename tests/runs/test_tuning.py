@@ -12,7 +12,7 @@ from bandits import NeuralExperiment, agent, load, trial
 from bandits.errors import BadParameter, NotLogged, RunFolderError, UsageError
 from bandits.registry import lookup
 from bandits.report.again import commands
-from bandits.results.claims import answers
+from bandits.results.trials.claims import outcomes_of
 from bandits.runs import start
 from bandits.runs.tuning import tune
 from bandits.scheduler.settings import Settings
@@ -136,7 +136,7 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
     tuned = tune(STUDY, "seconds_per_image", 48, out=tmp_path / "tuned", settings=HERE)
     assert tuned.best == STUDY.cells()[0]
     log = load(tmp_path / "tuned")
-    (said,) = answers(log, log.comparisons())
+    (said,) = outcomes_of(log, log.comparisons())
     assert said.metric == "seconds_per_image"
     assert "zero_fill" in said.about
 

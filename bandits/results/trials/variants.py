@@ -16,12 +16,12 @@ from typing import Any
 
 import numpy as np
 
-from ..errors import BadParameter, did_you_mean
-from ..numerics.arrays import FloatArray, IntArray
-from ..statistics.comparison import Sample
-from ..statistics.crossed import crossed_mean
-from ..statistics.intervals import Method, mean_interval
-from .grouping import grouped
+from ...errors import BadParameter, did_you_mean
+from ...numerics.arrays import FloatArray, IntArray
+from ...statistics.comparison import Sample
+from ...statistics.crossed import crossed_mean
+from ...statistics.intervals import Method, mean_interval
+from ..grouping import grouped
 
 __all__ = ["LISTS", "READINGS", "Arm", "TrialFacts", "Values", "arms_of", "inside", "parameter", "references"]
 

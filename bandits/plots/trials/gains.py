@@ -6,12 +6,12 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..errors import NotLogged
-from ..results.arms import Arm
-from ..results.grouping import grouped
-from ..results.trial_log import NeuralLog
-from ..statistics.comparison import Gain, gains_over, reference_of
-from .style import line_style, plain_text, wrapped
+from ...errors import NotLogged
+from ...results.grouping import grouped
+from ...results.trial_log import NeuralLog
+from ...results.trials.variants import Arm
+from ...statistics.comparison import Gain, gains_over, reference_of
+from ..style import line_style, plain_text, wrapped
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -37,7 +37,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: The run has no reference.
     """
-    from .figure import Figure as Drawing
+    from ..figure import Figure as Drawing
 
     tasks = _panels(opened)
     if not tasks:

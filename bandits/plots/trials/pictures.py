@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..errors import NotLogged
-from ..results.arms import Arm
-from ..results.claims import by_task, representatives
-from ..results.trial_log import NeuralLog
-from .style import wrapped
+from ...errors import NotLogged
+from ...results.trial_log import NeuralLog
+from ...results.trials.claims import by_task, representatives
+from ...results.trials.variants import Arm
+from ..style import wrapped
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -45,7 +45,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     Raises:
         NotLogged: No trial kept any.
     """
-    from .figure import Figure as Drawing
+    from ..figure import Figure as Drawing
 
     tasks = {task: columns for task, columns in kept_by_task(opened).items() if columns}
     if not tasks:

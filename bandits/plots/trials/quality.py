@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..errors import NotLogged
-from ..results.arms import Arm
-from ..results.claims import by_task, method_of
-from ..results.trial_log import NeuralLog
-from ..results.trial_summaries import deciding
-from ..text.numbers import count_text, number
-from .style import line_style, marker, plain_text, wrapped
+from ...errors import NotLogged
+from ...results.trial_log import NeuralLog
+from ...results.trials.claims import by_task, method_of
+from ...results.trials.summaries import deciding
+from ...results.trials.variants import Arm
+from ...text.numbers import count_text, number
+from ..style import line_style, marker, plain_text, wrapped
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -53,7 +53,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     Raises:
         NotLogged: Nobody says which way any metric is better.
     """
-    from .figure import Figure as Drawing
+    from ..figure import Figure as Drawing
 
     panels = [panel for arms in by_task(opened.arms()) if (panel := _panel(opened, arms)) is not None]
     if not panels:

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..errors import BadParameter, NotLogged, did_you_mean
-from ..statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
-from ..statistics.intervals import Method
-from .arms import Arm, parameter, references
-from .trial_records import TrialRecords
+from ...errors import BadParameter, NotLogged, did_you_mean
+from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
+from ...statistics.intervals import Method
+from .records import TrialRecords
+from .variants import Arm, parameter, references
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -8,10 +8,10 @@ import numpy as np
 import pyarrow.compute as pc
 from numpy.typing import NDArray
 
-from ..errors import NotLogged
-from ..results.trial_log import NeuralLog, TrialFacts
-from ..statistics.intervals import mean_interval
-from .style import line_style, plain_text
+from ...errors import NotLogged
+from ...results.trial_log import NeuralLog, TrialFacts
+from ...statistics.intervals import mean_interval
+from ..style import line_style, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -25,7 +25,7 @@ def draw_steps(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: Every metric was logged once.
     """
-    from .figure import Figure as Drawing
+    from ..figure import Figure as Drawing
 
     curves: dict[str, list[tuple[str, NDArray[Any], Any]]] = {}
     labels = opened.short_labels()[0]

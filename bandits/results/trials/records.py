@@ -10,10 +10,10 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ..errors import DamagedPart, NotLogged, did_you_mean
-from ..numerics.arrays import FloatArray, IntArray
-from ..store.run_folder import SCHEMA, RunFolder
-from .arms import Arm, TrialFacts, Values, arms_of
+from ...errors import DamagedPart, NotLogged, did_you_mean
+from ...numerics.arrays import FloatArray, IntArray
+from ...store.run_folder import SCHEMA, RunFolder
+from .variants import Arm, TrialFacts, Values, arms_of
 
 __all__ = ["TrialRecords"]
 

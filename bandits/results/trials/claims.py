@@ -7,22 +7,22 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from ..statistics.comparison import Comparison, Gain, gains_over
-from ..text.comparisons import answer_line, gain_text
-from ..text.wording import count
-from .arms import Arm, inside
-from .grouping import grouped
-from .trial_records import TrialRecords
-from .trial_summaries import deciding
+from ...statistics.comparison import Comparison, Gain, gains_over
+from ...text.comparisons import answer_line, gain_text
+from ...text.wording import count
+from ..grouping import grouped
+from .records import TrialRecords
+from .summaries import deciding
+from .variants import Arm, inside
 
-__all__ = ["Answer", "answers", "by_task", "in_one_sentence", "method_of", "representatives"]
+__all__ = ["Outcome", "by_task", "in_one_sentence", "method_of", "outcomes_of", "representatives"]
 
 _IN_WORDS = 3  # tasks whose outcomes fit into a sentence
 _IN_NUMBERS = 6  # tasks whose differences do
 
 
 @dataclass(frozen=True)
-class Answer:
+class Outcome:
     """Two arms of a task, compared by its most telling metric.
 
     Attributes:
@@ -93,7 +93,7 @@ def best_first(log: TrialRecords, arms: Sequence[Arm]) -> list[Arm]:
     return sorted(arms, key=rank)
 
 
-def answers(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Answer]:
+def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
     """Of each task how the arm that the claim is about does against the reference.
 
     Without a declared one it is the best arm that is no control, and without a reference the next best one. After a
@@ -101,12 +101,12 @@ def answers(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Answer
 
     Args:
         log: What was logged.
-        comparisons: Its comparisons: `bandits.results.trial_summaries.comparisons`.
+        comparisons: Its comparisons: `bandits.results.trials.summaries.comparisons`.
     """
     return [outcome for arms in by_task(log.arms()) if (outcome := _of_task(log, arms, comparisons))]
 
 
-def _of_task(log: TrialRecords, arms: Sequence[Arm], comparisons: Sequence[Comparison]) -> Answer | None:
+def _of_task(log: TrialRecords, arms: Sequence[Arm], comparisons: Sequence[Comparison]) -> Outcome | None:
     ordered = best_first(log, arms)
     contenders = [arm for arm in ordered if not arm.first.control]
     tuned = [arm for arm in ordered if any(facts.cell == log.search.get("best") for facts in arm.trials)]
@@ -122,10 +122,10 @@ def _of_task(log: TrialRecords, arms: Sequence[Arm], comparisons: Sequence[Compa
     if (gain := gains_over(pair, other.label).get(about.label)) is None:
         return None
     ahead = tuple(method_of(arm) for arm in ordered[: ordered.index(about)] if arm.first.control)
-    return Answer(task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
+    return Outcome(task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
 
 
-def in_one_sentence(outcomes: Sequence[Answer]) -> str:
+def in_one_sentence(outcomes: Sequence[Outcome]) -> str:
     """What a run says, and which controls do better than its best method; empty where it says nothing."""
     controls = Counter(name for outcome in outcomes for name in outcome.ahead)
     ahead = ", ".join(f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items())
@@ -134,7 +134,7 @@ def in_one_sentence(outcomes: Sequence[Answer]) -> str:
     return f"{_compared(outcomes)}. Controls that do better: {ahead if len(outcomes) > 1 else ', '.join(controls)}"
 
 
-def _compared(outcomes: Sequence[Answer]) -> str:
+def _compared(outcomes: Sequence[Outcome]) -> str:
     """Of a few tasks in full, of many by counting them."""
     if len(outcomes) <= _IN_WORDS:
         return "; ".join(f"{outcome.task}: {outcome.line}" if outcome.task else outcome.line for outcome in outcomes)

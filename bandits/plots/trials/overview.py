@@ -7,11 +7,11 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
-from ..results.claims import answers, in_one_sentence
-from ..results.trial_log import NeuralLog
+from ...results.trial_log import NeuralLog
+from ...results.trials.claims import in_one_sentence, outcomes_of
+from ..style import plain_text
 from .pictures import draw_pictures, kept_by_task
 from .quality import draw_quality
-from .style import plain_text
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -32,14 +32,14 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     Raises:
         NotLogged: The run compares nothing.
     """
-    from .figure import Figure as Drawing
+    from ..figure import Figure as Drawing
 
     parts: list[Callable[..., Figure]] = [draw_quality]
     if any(kept_by_task(opened).values()):
         parts.append(partial(draw_pictures, each=1))
     alone = [draw(opened) for draw in parts]  # which say how much room they need
     width = max(figure.get_figwidth() for figure in alone)
-    lines = {"Claim": claim, "This run": in_one_sentence(answers(opened, opened.comparisons()))}
+    lines = {"Claim": claim, "This run": in_one_sentence(outcomes_of(opened, opened.comparisons()))}
     text = "\n".join(textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in lines.items() if line)
     heights = [_LINE * (text.count("\n") + 2), *(figure.get_figheight() for figure in alone)]
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
