@@ -47,9 +47,9 @@ __all__ = [
     "did_you_mean",
     "in_one_line",
     "is_library",
-    "place_in",
-    "place_of",
-    "with_place",
+    "location_in",
+    "location_of",
+    "with_location",
 ]
 
 
@@ -136,24 +136,24 @@ def in_one_line(error: BaseException, limit: int = 300) -> str:
     return f"{name}: {text if len(text) <= limit else text[:limit] + ' ...'}" if text else name
 
 
-def with_place(error: BaseException) -> str:
+def with_location(error: BaseException) -> str:
     """Like `in_one_line`, with the location in its author's code: ``ValueError: no such arm (mine.py:13, in act)``.
 
     An error without a message, such as a failed ``assert``, is shown with its line of code.
     """
-    message, location = in_one_line(error), _location_of(error)
+    message, location = in_one_line(error), _raised_at(error)
     if location is not None and not str(error):
         message = f"{message}: {linecache.getline(*location[:2]).strip()}"
-    return message + place_of(error)
+    return message + location_of(error)
 
 
-def place_of(error: BaseException) -> str:
+def location_of(error: BaseException) -> str:
     """Return " (mine.py:13, in act)" for the line of an agent or environment that raised, or an empty string."""
-    location = _location_of(error)
-    return "" if location is None else f" ({place_in(*location)})"
+    location = _raised_at(error)
+    return "" if location is None else f" ({location_in(*location)})"
 
 
-def place_in(file: str, line: int, function: str) -> str:
+def location_in(file: str, line: int, function: str) -> str:
     """A line of code as a person finds it: ``mine.py:13, in act``, or in a notebook the line of the cell."""
     path = Path(file)
     if path.parent.name.startswith("ipykernel_") or file.startswith("<ipython-input"):
@@ -169,7 +169,7 @@ def _is_from_numba(error: BaseException) -> bool:
     return type(error).__module__.startswith("numba.")
 
 
-def _location_of(error: BaseException) -> tuple[str, int, str] | None:
+def _raised_at(error: BaseException) -> tuple[str, int, str] | None:
     """File, line and function in the code of the agent or environment that raised; None if none of it was running.
 
     That is the innermost line which belongs to neither the engine nor a library; in a library, the line that the engine

@@ -20,6 +20,7 @@ from typing import Any
 
 from docstrings import anchor, described, inline, items, parts, prose, shown, signature
 
+from bandits.former_names import RENAMED
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec
@@ -103,6 +104,12 @@ def registered_list(kind: Any, title: str) -> str:
     return "\n\n".join([f"# {title}", how, *blocks]) + "\n"
 
 
+def names_of(module: Any) -> list[str]:
+    """The public names of a module, without former ones."""
+    former = RENAMED.get(module.__name__.removeprefix("bandits."), {})
+    return [name for name in module.__all__ if name not in former]
+
+
 def python_list() -> str:
     """Modules with their public names."""
     lines = []
@@ -110,7 +117,7 @@ def python_list() -> str:
         module = importlib.import_module(name)
         path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
         summary = inline((module.__doc__ or "").strip().splitlines()[0].rstrip("."))
-        public = ", ".join(f"`{one}`" for one in chosen or module.__all__)
+        public = ", ".join(f"`{one}`" for one in chosen or names_of(module))
         lines.append(f"- [`{name}`](../../{path}): {summary}. {public}")
     return "\n".join(["# Python", "", "`help(NAME)` explains each in Python.", "", *lines, ""])
 
@@ -297,7 +304,7 @@ def python_page() -> str:
     for name, chosen in MODULES.items():
         module = importlib.import_module(name)
         blocks += [f"## {name}", *(module_text(name) if chosen is None else ())]
-        for public in chosen or module.__all__:
+        for public in chosen or names_of(module):
             thing = getattr(module, public)
             if (inspect.isclass(thing) or callable(thing)) and id(thing) not in seen and documented(module, thing):
                 seen.add(id(thing))

@@ -27,7 +27,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import inline, kernel, log, place
+from bandits.numerics.kernels import inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -141,7 +141,7 @@ def renew_bounds(
 ) -> None:
     """Bounds of the arm that was played: ``factor`` is pi^2 K / (6 delta)."""
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         renew(mean, pulls, log(factor * pulls[a, b] * pulls[a, b]), sd, a, b, lower, upper)
 
 

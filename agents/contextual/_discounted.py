@@ -13,7 +13,7 @@ import numpy as np
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel, place, power
+from bandits.numerics.kernels import kernel, power, unsigned
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -58,10 +58,10 @@ def add(
     own, p = 1 if gram.shape[0] > 1 else 0, 0
     for i in range(x.shape[0]):
         for b in range(reward.size):
-            moment[i, place(own * model[b]), b] += weight[b] * reward[b] * x[i, b]
+            moment[i, unsigned(own * model[b]), b] += weight[b] * reward[b] * x[i, b]
         for j in range(i + 1):
             for b in range(reward.size):
-                m, square = place(own * model[b]), weight[b] * x[i, b] * x[j, b]
+                m, square = unsigned(own * model[b]), weight[b] * x[i, b] * x[j, b]
                 gram[m, p, b] += square
                 second[m, p, b] += square
             p += 1

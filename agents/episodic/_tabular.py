@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
@@ -45,11 +45,11 @@ def count_round(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Count the reward of this round, and the move that led here, but in the ``first`` round of an episode."""
     for b in range(state.size):
-        s, a = place(state[b]), place(action[b])
+        s, a = unsigned(state[b]), unsigned(action[b])
         visits[s, a, b] += 1.0
         reward_sum[s, a, b] += reward[b]
         if not first:
-            moves[place(before[0, b]), place(before[1, b]), s, b] += 1.0
+            moves[unsigned(before[0, b]), unsigned(before[1, b]), s, b] += 1.0
         before[0, b], before[1, b] = state[b], action[b]
 
 
@@ -67,7 +67,7 @@ def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, 
     n_arms = rewards.shape[1]
     values = np.zeros((2, n_states, size))  # of the states in this round and in the next, in turn
     for left in range(1, episode + 1):
-        h, now, later = place(episode - left), place(left % 2), place((left + 1) % 2)
+        h, now, later = unsigned(episode - left), unsigned(left % 2), unsigned((left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
                 values[now, s, b] = -1.0

@@ -24,7 +24,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, log, place
+from bandits.numerics.kernels import kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -44,7 +44,7 @@ def learn(
     """Update the values (H, S, K, B) of round h, where ``following`` (B,) is the best value of the next state."""
     episode = float(values.shape[0])
     for b in range(state.size):
-        s, a = place(state[b]), place(action[b])
+        s, a = unsigned(state[b]), unsigned(action[b])
         plays[h, s, a, b] += 1.0
         n = plays[h, s, a, b]
         target = reward[b] + following[b] + weight * np.sqrt(1.0 / n)

@@ -23,7 +23,7 @@ import math
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -50,7 +50,7 @@ def lower_values(
     episode, n_states, n_arms, size = values.shape
     best = np.empty((2, n_states, size))  # value of each state in this round and in the next, in turn
     for left in range(1, episode + 1):
-        h, now, later = place(episode - left), place(left % 2), place((left + 1) % 2)
+        h, now, later = unsigned(episode - left), unsigned(left % 2), unsigned((left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
                 best[now, s, b], policy[h, s, b] = -1.0, 0

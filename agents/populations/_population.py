@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full, zeros
-from bandits.numerics.kernels import HUGE, inline, kernel, log, place
+from bandits.numerics.kernels import HUGE, inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
@@ -95,7 +95,7 @@ def take_arms(arms: IntArray, slot: IntArray, action: IntArray) -> None:
     """The arm in each chosen slot: arms (N, A, B), slot and action (N, B)."""
     for i in range(slot.shape[0]):
         for b in range(slot.shape[1]):
-            action[i, b] = arms[i, place(slot[i, b]), b]
+            action[i, b] = arms[i, unsigned(slot[i, b]), b]
 
 
 @kernel
@@ -115,11 +115,11 @@ def absorb_slots(
     for i in range(slot.shape[0]):
         m = table[i]
         for b in range(slot.shape[1]):
-            s = place(slot[i, b])
+            s = unsigned(slot[i, b])
             n = pulls[m, s, b] + 1.0
             pulls[m, s, b] = n
             reward_sum[m, s, b] += reward[i, b]
-            width[m, s, b] = roots[place(n)] if n < roots.size else 1.0 / np.sqrt(n)
+            width[m, s, b] = roots[unsigned(n)] if n < roots.size else 1.0 / np.sqrt(n)
 
 
 class ActiveArms(Family):

@@ -21,7 +21,7 @@ from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import full, zeros
-from bandits.numerics.kernels import HUGE, inverse_root, kernel, place
+from bandits.numerics.kernels import HUGE, inverse_root, kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
@@ -133,7 +133,7 @@ def absorb_seen(
     for k in range(seen.shape[0]):
         if visible[k]:
             for b in range(action.size):
-                weight[b] = weights[k, place(action[b])]
+                weight[b] = weights[k, unsigned(action[b])]
             absorb_arm(weight, seen[k], information[k], mean[k], width[k])
 
 
@@ -148,7 +148,7 @@ def absorb_own(
 ) -> None:
     """Absorb the reward of the arm that was played, where nothing else is seen."""
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         information[a, b] += weights[a]
         root = inverse_root(information[a, b])
         width[a, b] = root

@@ -38,7 +38,7 @@ import numpy as np
 
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import inline, kernel, lane_of, place
+from bandits.numerics.kernels import inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 
@@ -234,7 +234,7 @@ def _learner(keeps_variance: bool, keeps_squares: bool) -> Any:
     ) -> None:  # fmt: skip  # arguments in rows that belong together
         mean, pulls, variance, square_sum = record
         for i in range(action.size):
-            a, b, x = place(action[i]), lane_of(i, lanes), (reward[i] - shift) * factor
+            a, b, x = unsigned(action[i]), lane_of(i, lanes), (reward[i] - shift) * factor
             if keeps_variance:
                 n, distance = pulls[a, b], x - mean[a, b]
                 variance[a, b] = n / (n + 1.0) * (variance[a, b] + distance * distance / (n + 1.0))

@@ -16,7 +16,7 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, argmax, argmax_random, inline, kernel, lane_of, place
+from bandits.numerics.kernels import HUGE, argmax, argmax_random, inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 
@@ -55,7 +55,7 @@ def update_means(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Absorb the reward of the arm that was played."""
     for i in range(action.size):
-        add_reward(mean, pulls, reward_sum, place(action[i]), lane_of(i, lanes), reward[i])
+        add_reward(mean, pulls, reward_sum, unsigned(action[i]), lane_of(i, lanes), reward[i])
 
 
 @kernel

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._rewards import noise_or_unit_interval
@@ -83,7 +83,7 @@ def gaussian_evidence(
 def refresh_entropy(entropy: FloatArray, mean: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Recompute the negative entropy of the arm that was played."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         entropy[a, b] = negative_entropy(mean[a, b])
 
 

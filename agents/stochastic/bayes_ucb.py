@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import exp, inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import exp, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
@@ -170,7 +170,7 @@ def absorb_beta(
     """
     known, lead = Known(*known), Lead(*lead)
     for i in range(action.size):
-        k, b = place(action[i]), lane_of(i, lanes)
+        k, b = unsigned(action[i]), lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, k, b, reward[i])
         forget(known, k, b)
         n, s, x, change = pulls[k, b], reward_sum[k, b], lead.mark[b], lead.change[b]

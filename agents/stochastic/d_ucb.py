@@ -33,7 +33,7 @@ import math
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import HUGE, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -79,7 +79,7 @@ def learn(
             total[k, b] *= factor[b]
             weight[k, b] *= factor[b]
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         total[a, b] += reward[i]
         weight[a, b] += 1.0
 

@@ -26,7 +26,7 @@ import math
 import numpy as np
 
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -42,7 +42,7 @@ __all__ = ["DelayedUCB", "Outstanding"]
 def take_out(plays: FloatArray, older: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Take out plays whose reward has arrived, the older ones first."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         plays[a, b] = max(plays[a, b] - 1.0, 0.0)
         older[a, b] = max(older[a, b] - 1.0, 0.0)
 

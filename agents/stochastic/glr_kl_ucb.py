@@ -36,7 +36,7 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -94,11 +94,11 @@ def choose(
     """
     known, oldest = Known(*known), allowed(t, weight, extra)
     for b in range(action.size):
-        leader, largest = place(action[b]), 0.0
+        leader, largest = unsigned(action[b]), 0.0
         for k in range(bound.size):
             budget = allowed(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
             bound[k] = known.anchor[k, b] + known.slope[k, b] * budget
-            largest = bound[k] if bound[k] > largest and place(k) != leader else largest
+            largest = bound[k] if bound[k] > largest and unsigned(k) != leader else largest
         p, n = mean[leader, b], pulls[leader, b]
         if n > 0.0 and largest < 1.0:
             budget = allowed(t - forgotten[leader, b], weight, extra)
@@ -128,7 +128,7 @@ def has_changed(sums: FloatArray, step: int, a: int, b: int, total: float, n: fl
         s = float((j + 1) * step)
         if s >= n or spread <= 0.0:
             break
-        first, rest = sums[a, place(j), b], total - sums[a, place(j), b]
+        first, rest = sums[a, unsigned(j), b], total - sums[a, unsigned(j), b]
         gap = first * n - total * s
         if gap * gap < threshold * spread * s * (n - s):  # kl(p, q) <= (p - q)^2 / (q (1 - q)) spares the logarithms
             continue
@@ -147,7 +147,7 @@ def learn(
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
     known, n_splits, restarts = Known(*known), sums.shape[1], 0
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         forget(known, a, b)
         n = int(pulls[a, b])
@@ -157,15 +157,15 @@ def learn(
         if has_changed(sums, step[a, b], a, b, reward_sum[a, b], pulls[a, b], threshold):
             restarts += 1
             for k in range(mean.shape[0]):
-                if everywhere or place(k) == a:
+                if everywhere or unsigned(k) == a:
                     mean[k, b], pulls[k, b], reward_sum[k, b] = 0.0, 0.0, 0.0
                     forgotten[k, b], step[k, b] = t, every
                     start_anew(known, k, b)
         elif n % step[a, b] == 0:
-            sums[a, place(n // step[a, b] - 1), b] = reward_sum[a, b]
+            sums[a, unsigned(n // step[a, b] - 1), b] = reward_sum[a, b]
             if n == n_splits * step[a, b]:
                 for j in range(n_splits // 2):
-                    sums[a, place(j), b] = sums[a, place(2 * j + 1), b]
+                    sums[a, unsigned(j), b] = sums[a, unsigned(2 * j + 1), b]
                 step[a, b] *= 2
     return restarts
 

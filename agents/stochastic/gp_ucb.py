@@ -38,7 +38,7 @@ from numpy.typing import NDArray
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full
 from bandits.numerics.correlations import positions_in_a_row, root_of_correlations
-from bandits.numerics.kernels import kernel, log, place
+from bandits.numerics.kernels import kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -62,7 +62,7 @@ def absorb(
     n_arms = mean.shape[0]
     phi, gain, total = np.empty(mean.shape), np.zeros(mean.shape), np.empty(action.size)
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         total[b] = noise[a] * noise[a]
         for j in range(n_arms):
             phi[j, b] = root[a, j, b]
@@ -72,7 +72,7 @@ def absorb(
             for b in range(action.size):
                 gain[k, b] += root[k, j, b] * phi[j, b]
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         s, error = total[b], reward[b] - mean[a, b]
         weight = 1.0 / s if seen[b] and s > 0.0 else 0.0
         for k in range(n_arms):

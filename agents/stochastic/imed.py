@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, lane_of, log, place
+from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -43,7 +43,7 @@ def negate_sum(evidence: FloatArray, log_pulls: FloatArray) -> None:
 def refresh_log(log_pulls: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Recompute log(pulls) for the arm that was played."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         log_pulls[a, b] = log(pulls[a, b])
 
 

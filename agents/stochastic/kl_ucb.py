@@ -28,7 +28,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
@@ -196,7 +196,7 @@ def bernoulli_choice(
     """
     known, lead = Known(*known), Lead(*lead)
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         if base < lead.limit[b] and (lead.spent[b] < base + offset[a, b] or mean[a, b] > lead.mark[b]):
             continue
         action[b] = find_leader(mean, pulls, offset, known, lead, base, b, bound)
@@ -215,7 +215,7 @@ def absorb_bernoulli(
     """
     known, lead = Known(*known), Lead(*lead)
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         won, lost = reward[i], 1.0 - reward[i]
         s, n, mark, rest = reward_sum[a, b], pulls[a, b], lead.mark[b], lead.rest[b]
         ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
@@ -314,7 +314,7 @@ class KLUCB(IndexPolicy):
 def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Offset of KL-UCB+: ``-log(pulls)`` on the arm that was played."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         offset[a, b] = -log(pulls[a, b])
 
 
@@ -349,7 +349,7 @@ def plus_plus_offset(
 ) -> None:
     """Offset of KL-UCB++ on the arm that was played; -HUGE stands for a budget of 0."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         budget = plus_plus_budget(share, pulls[a, b])
         offset[a, b] = budget if budget > 0.0 else -HUGE
 

@@ -33,7 +33,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, place
+from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -74,17 +74,17 @@ def learn(
     """
     rows = arms.shape[0]
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         first, n = oldest[b], held[b]
-        while n == rows or (n > 0 and rounds[place(first), b] <= t - window):
-            old = place(arms[place(first), b])
+        while n == rows or (n > 0 and rounds[unsigned(first), b] <= t - window):
+            old = unsigned(arms[unsigned(first), b])
             pulls[old, b] -= 1.0
-            total[old, b] = total[old, b] - rewards[place(first), b] if pulls[old, b] > 0.0 else 0.0
+            total[old, b] = total[old, b] - rewards[unsigned(first), b] if pulls[old, b] > 0.0 else 0.0
             if old != a:
                 refresh(total, pulls, mean, width, old, b)
             first = first + 1 if first + 1 < rows else 0
             n -= 1
-        free = place(first + n if first + n < rows else first + n - rows)
+        free = unsigned(first + n if first + n < rows else first + n - rows)
         arms[free, b], rewards[free, b], rounds[free, b] = action[i], reward[i], t
         oldest[b], held[b] = first, n + 1
         pulls[a, b] += 1.0

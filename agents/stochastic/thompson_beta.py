@@ -25,7 +25,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, lane_of, log, place
+from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
@@ -59,7 +59,7 @@ def absorb(
 ) -> None:
     """Count a success or a failure of the arm that was played: B(a + 1, b) = B(a, b) a / (a + b)."""
     for i in range(action.size):
-        k, b = place(action[i]), lane_of(i, lanes)
+        k, b = unsigned(action[i]), lane_of(i, lanes)
         total = shapes[0, k, b] + shapes[1, k, b]
         ratio[i] = (shapes[0, k, b] if success[i] > 0.0 else shapes[1, k, b]) / total
         shapes[0, k, b] += success[i]
@@ -68,7 +68,7 @@ def absorb(
     for i in range(action.size):  # a loop of its own is vectorised
         ratio[i] = log(ratio[i])
     for i in range(action.size):
-        log_norm[place(action[i]), lane_of(i, lanes)] += ratio[i]
+        log_norm[unsigned(action[i]), lane_of(i, lanes)] += ratio[i]
 
 
 @kernel

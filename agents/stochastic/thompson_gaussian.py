@@ -22,7 +22,7 @@ from typing import Any
 import numpy as np
 
 from bandits.numerics.arrays import empty, full, zeros
-from bandits.numerics.kernels import HUGE, kernel, lane_of, place
+from bandits.numerics.kernels import HUGE, kernel, lane_of, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
@@ -62,7 +62,7 @@ def absorb(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Update the running mean, the pulls and the posterior's width of the arm that was played."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         n = pulls[a, b] + 1.0
         pulls[a, b] = n
         mean[a, b] += (reward[i] - mean[a, b]) / n

@@ -21,7 +21,7 @@ from typing import Any
 import numpy as np
 
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import kernel, lane_of, log, place
+from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
@@ -104,12 +104,12 @@ def absorb(
 ) -> None:
     """Update sum, pulls, mean and width of the arm that was played; ``inverse_roots[n]`` is 1 / sqrt(n)."""
     for i in range(action.size):
-        a, b = place(action[i]), lane_of(i, lanes)
+        a, b = unsigned(action[i]), lane_of(i, lanes)
         n, total = pulls[a, b] + 1.0, reward_sum[a, b] + reward[i]
         pulls[a, b] = n
         reward_sum[a, b] = total
         mean[a, b] = total / n
-        width[a, b] = inverse_roots[place(n)] if n < inverse_roots.size else 1.0 / np.sqrt(n)
+        width[a, b] = inverse_roots[unsigned(n)] if n < inverse_roots.size else 1.0 / np.sqrt(n)
 
 
 @register_agent("ucb1", source="Auer et al. (2002), Fig. 1")

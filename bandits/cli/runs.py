@@ -48,7 +48,7 @@ class Stopping:
 
     def check(self, declared: Declaration) -> None:
         """Refuse --until-separated for a neural experiment, and its options without it."""
-        from .requests import refuse_for_neural
+        from .experiments import refuse_for_neural
 
         if self.until_separated and declared.horizon is None:
             refuse_for_neural("until-separated")
@@ -101,7 +101,7 @@ def run(
     Example: bandits run quickstart --smoke --set ucb1.c=1.0 --agents +my_agent --plugin my_agent.py
     """
     from ..runs import start
-    from .requests import find_experiment, refuse_for_neural, with_changes
+    from .experiments import find_experiment, refuse_for_neural, with_changes
     from .run_end import conclude, say_left_out
 
     settings = execution.settings()

@@ -64,7 +64,7 @@ def tune(
         return
     from ..neural.experiment import NeuralExperiment
     from ..runs.tuning import tune as tune_trials
-    from .requests import find_experiment, with_changes
+    from .experiments import find_experiment, with_changes
     from .run_end import conclude
 
     settings = execution.settings()
@@ -149,7 +149,7 @@ def _function(target: str) -> Any:
 
 def _setting(item: str) -> tuple[str, Any]:
     """``lr=0.0001..0.1`` or ``depth=[2,4]`` as `search` takes it."""
-    from .requests import parse_assignment
+    from .experiments import parse_assignment
 
     name, value = parse_assignment(item)
     if isinstance(value, str) and ".." in value:

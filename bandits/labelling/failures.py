@@ -18,7 +18,7 @@ from ..protocol import IntArray, Problem
 from ..simulation.specs import agent
 from ..text.tables import Parts, TextTable
 from ..text.wording import count, listed, shortened
-from .answers import Guesses, read_answers
+from .guesses import Guesses, read_guesses
 from .patterns import groups_of, links_between, most_by_chance, typical
 
 __all__ = ["FailureResult", "Kind", "failures"]
@@ -136,7 +136,7 @@ def failures(
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
     try:
-        guesses = read_answers.__wrapped__(data, label, guess, right, features and tuple(features), None, decimal)
+        guesses = read_guesses.__wrapped__(data, label, guess, right, features and tuple(features), None, decimal)
     except ValueError as error:
         raise BadParameter(str(error)) from error
     checked = np.flatnonzero(guesses.checked)

@@ -21,8 +21,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import BanditsError, PlayError, in_one_line
-from ..scheduler.calls import hearing
-from ..scheduler.jobs import CellJob, Estimate, Output
+from ..scheduler.calls import collected_warnings
+from ..scheduler.jobs import Estimate, Job, Output
 from ..scheduler.replay import Replayed, compare_rows
 from ..store.run_folder import SCHEMA, facts_of
 from .devices import computing, describe, deterministic, torch_device
@@ -44,7 +44,7 @@ _repeated: set[str] = set()  # names of the trials that this process has run twi
 
 
 @dataclass(frozen=True)
-class TrialJob(CellJob):
+class TrialJob(Job):
     """Runs one trial.
 
     Attributes:
@@ -134,7 +134,7 @@ class TrialJob(CellJob):
         notes: list[str] = []
         listeners = Listeners(notes) if live else None
         with computing(device, self.gpus):
-            with hearing() as warned:
+            with collected_warnings() as warned:
                 for start, size in ranges:
                     begun = time.perf_counter()
                     batches += self._halving(start, size, notes, listeners)

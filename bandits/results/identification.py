@@ -10,9 +10,9 @@ import numpy as np
 from ..errors import NotLogged
 from ..statistics.intervals import mean_interval
 from ..text.numbers import interval, number
+from ..text.tables import TextTable
 from .cells import CellFacts
 from .records import Records
-from .tables import TextTable
 
 if TYPE_CHECKING:
     import pandas as pd

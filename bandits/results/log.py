@@ -27,13 +27,14 @@ import pyarrow.compute as pc
 from ..errors import BanditsError, NotLogged, RunFolderError, in_one_line
 from ..store.run_folder import RunFolder, warn_of_failures
 from ..text.html import html, joined
+from ..text.tables import TextTable
 from ..text.wording import count
 from . import families, identification, pairs, summaries
 from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
 from .several_runs import as_one_run
-from .tables import TextTable, as_html, as_text, summary_notes, summary_tables
+from .tables import as_html, as_text, summary_notes, summary_tables
 
 if TYPE_CHECKING:
     import pandas as pd

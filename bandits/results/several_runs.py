@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import accumulate
 from typing import Any
@@ -21,18 +21,18 @@ from .grouping import grouped
 __all__ = ["as_one_run", "facts_together"]
 
 
-def as_one_run(cells: Sequence[CellFacts], runs: Mapping[str, Mapping[str, Any]]) -> list[CellFacts]:
+def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellFacts]:
     """Cells of several runs, each once, with labels that tell them apart.
 
     Args:
         cells: Cells of all runs.
-        runs: What run.json holds, by run folder.
+        runs: What run.json holds, by run folder; without it, seeds are not pooled.
     """
     once: dict[str, CellFacts] = {}
     for facts in cells:
         first = once.setdefault(facts.cell, facts)
         once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
-    setups = {run: _setup(facts) for run, facts in runs.items()}
+    setups = {run: _setup(facts) for run, facts in (runs or {}).items()}
     labelled: dict[str, CellFacts] = {}
     for group in by_environment(_with_environment_labels(list(once.values()))).values():
         pooled = _over_seeds(group, setups)
@@ -48,10 +48,10 @@ def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict
         runs: What each run.json holds.
         finished: Whether they have all replications between them.
     """
-    seeds = sorted({facts["experiment"]["seed"] for facts in runs})
+    seeds = dict.fromkeys(str(facts["experiment"]["seed"]) for facts in runs)
     left_out = {json.dumps(pair): pair for facts in runs for pair in facts["left_out"]}
     return dict(runs[0]) | {
-        "experiment": runs[0]["experiment"] | {"seed": ", ".join(map(str, seeds))},
+        "experiment": runs[0]["experiment"] | {"seed": ", ".join(seeds)},
         "status": "complete" if finished else "incomplete",
         "wall_s": sum(facts.get("wall_s") or 0.0 for facts in runs),
         "failures": [failure for facts in runs for failure in facts["failures"]],
@@ -76,10 +76,11 @@ def _over_seeds(cells: Sequence[CellFacts], setups: Mapping[str, str]) -> list[C
 
     def identity(facts: CellFacts) -> Any:
         agent = facts.agent_name, json.dumps(facts.agent_parameters, sort_keys=True)
-        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setups[facts.run]
+        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setups.get(facts.run, facts.run)
 
     groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]
-    if cells[0].regret_unknown or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
+    merged = any("+" in facts.seed for facts in cells)  # it may hold the seed of another run
+    if merged or cells[0].regret_unknown or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
         return list(cells)
     by_seed = grouped(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
     sizes = [max(facts.replications for facts in group) for group in by_seed.values()]

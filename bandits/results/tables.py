@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..errors import UnknownName
@@ -11,6 +10,7 @@ from ..registry import lookup
 from ..statistics.comparison import LARGER_IS_BETTER
 from ..text.html import Html, html, joined
 from ..text.numbers import interval, number
+from ..text.tables import TextTable
 from ..text.wording import count, one_line
 from .cells import CellFacts
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     import pandas as pd
 
 __all__ = [
-    "TextTable",
     "as_html",
     "as_text",
     "environment_notes",
@@ -27,15 +26,6 @@ __all__ = [
     "summary_tables",
     "too_good",
 ]
-
-
-@dataclass(frozen=True)
-class TextTable:
-    """A table of text: the first column has names, the others have numbers."""
-
-    title: str
-    columns: list[str]
-    rows: list[list[str]]
 
 
 def summary_tables(summary: pd.DataFrame, column: str = "regret") -> list[TextTable]:

@@ -12,7 +12,7 @@ from typing import Any
 from ..errors import PlayError, in_one_line
 from ..plugins.user_code import UserCode
 
-__all__ = ["Call", "hearing"]
+__all__ = ["Call", "collected_warnings"]
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Call:
 
     def execute(self, code: UserCode) -> tuple[Any, BaseException | None, list[str]]:
         """Call the function here, and return its value, its error and its warnings."""
-        with warnings.catch_warnings(action="ignore"), hearing() as messages:
+        with warnings.catch_warnings(action="ignore"), collected_warnings() as messages:
             try:
                 code.load()
                 return self.function(*self.arguments), None, list(messages)
@@ -35,7 +35,7 @@ class Call:
 
 
 @contextmanager
-def hearing() -> Iterator[dict[str, None]]:
+def collected_warnings() -> Iterator[dict[str, None]]:
     """Collect the texts of ``warnings.warn(text)``, each once; warnings of other categories are shown as usual."""
     messages: dict[str, None] = {}
     with warnings.catch_warnings():

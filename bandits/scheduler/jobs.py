@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 if TYPE_CHECKING:
     import pyarrow as pa
 
-__all__ = ["AnyCell", "CellJob", "Estimate", "Job", "Output", "Replayed"]
+__all__ = ["AnyCell", "Estimate", "Job", "Output", "Replayed"]
 
 
 class Job(ABC):
@@ -68,7 +68,7 @@ class Job(ABC):
         """Keys of the jobs that have to be done before."""
         return ()
 
-    def news(self, since: float) -> str | None:
+    def progress_note(self, since: float) -> str | None:
         """A line on the progress of a task that began on this machine after that time; None if there is none."""
         return None
 
@@ -90,9 +90,6 @@ class Job(ABC):
 
         Up to ``beside`` replications after it run too, where a batch of them takes hardly longer than one.
         """
-
-
-CellJob = Job
 
 
 @dataclass(frozen=True)

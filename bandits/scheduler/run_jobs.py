@@ -160,5 +160,5 @@ def _reasons_to_wait(agenda: Agenda, start: float) -> Iterator[str]:
             yield f"{task.job.preparing} {label}"
         if task.limit is not None and age > task.limit / 10 > _SHORT_WAIT_S:
             yield f"  {label}: {task.what} have taken more than {task.limit / 10:,.0f} s"
-        if (line := task.job.news(start)) is not None:
+        if (line := task.job.progress_note(start)) is not None:
             yield f"  {label}: {line}"

@@ -20,7 +20,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, Protocol
 
-from ..errors import is_library, place_in
+from ..errors import is_library, location_in
 from ..plugins.user_code import UserCode
 from .processes import PRELOADED, start_process
 
@@ -159,7 +159,7 @@ def _user_line(dump: str) -> str:
     """The innermost line outside of the engine and of libraries that was running; nothing if there is none."""
     for file, line, function in re.findall(r'File "(.+)", line (\d+) in (\S+)', dump):
         if not is_library(file) and Path(__file__).parents[1] not in Path(file).parents:
-            return f" ({place_in(file, int(line), function)})"
+            return f" ({location_in(file, int(line), function)})"
     return ""
 
 

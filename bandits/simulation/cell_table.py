@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ..errors import BadParameter, with_place
+from ..errors import BadParameter, with_location
 from ..numerics.streams import Streams
 from ..protocol import Bound, Traits, method
 from ..registry import lookup
@@ -71,7 +71,7 @@ def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> li
     try:
         bound = find() if (find := method(environment, "bound")) else None
     except Exception as error:
-        raise BadParameter(f"environment {label}: bound() raised {with_place(error)}") from error
+        raise BadParameter(f"environment {label}: bound() raised {with_location(error)}") from error
     if not isinstance(bound, Bound | None):
         raise BadParameter(f"environment {label}: bound() must return a Bound or None, got {bound!r}")
     if bound and bound.allocation is not None and np.shape(bound.allocation) != (environment.problem.n_arms,):

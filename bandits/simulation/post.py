@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..numerics.arrays import FloatArray, IntArray
-from ..numerics.kernels import kernel, place
+from ..numerics.kernels import kernel, unsigned
 from ..numerics.streams import Stream
 from .arrivals import Arrivals
 
@@ -94,35 +94,35 @@ def send(
     for b in range(first, action.size):
         if not delay[b] < number.size - t:
             continue
-        due = place(t + int(delay[b]))
+        due = unsigned(t + int(delay[b]))
         line = number[due] & (_LINES - 1)
         if line == 0:
             new = after[-1]
             if new < 0:
                 return b
-            after[-1] = after[place(new)]
-            last = place(sheet[due] if number[due] else new)
-            after[place(new)] = after[last] if number[due] else new
+            after[-1] = after[unsigned(new)]
+            last = unsigned(sheet[due] if number[due] else new)
+            after[unsigned(new)] = after[last] if number[due] else new
             after[last] = new
             sheet[due] = new
-        s, i = place(sheet[due]), place(line)
+        s, i = unsigned(sheet[due]), unsigned(line)
         number[due] += 1
         lines[s, i, 0], lines[s, i, 1] = b, action[b]
         for j in range(values.shape[0]):
-            lines[s, i, place(2 + j)] = values[j, b]
+            lines[s, i, unsigned(2 + j)] = values[j, b]
     return action.size
 
 
 @kernel
 def receive(lines: IntArray, after: IntArray, sheet: int, plays: IntArray) -> None:
     """Copy the plays of a round, of which the last sheet is given, as columns (2 + n, m), and empty its sheets."""
-    at = after[place(sheet)]
-    after[place(sheet)], after[-1] = after[-1], at
+    at = after[unsigned(sheet)]
+    after[unsigned(sheet)], after[-1] = after[-1], at
     for start in range(0, plays.shape[1], _LINES):
-        s, count = place(at), min(_LINES, plays.shape[1] - start)
+        s, count = unsigned(at), min(_LINES, plays.shape[1] - start)
         for j in range(plays.shape[0]):
             for i in range(count):
-                plays[j, place(start + i)] = lines[s, place(i), j]
+                plays[j, unsigned(start + i)] = lines[s, unsigned(i), j]
         at = after[s]
 
 
@@ -144,10 +144,10 @@ def sort_in_turns(lanes: IntArray, seen: IntArray, order: IntArray, ends: IntArr
     for sort in range(2):
         seen.fill(0)
         for i in range(lanes.size):
-            turn = seen[place(lanes[i])]
-            seen[place(lanes[i])] += 1
+            turn = seen[unsigned(lanes[i])]
+            seen[unsigned(lanes[i])] += 1
             if sort:
-                order[place(ends[turn])] = i
+                order[unsigned(ends[turn])] = i
                 ends[turn] += 1
             else:
                 ends[turn + 1] += 1
@@ -165,7 +165,7 @@ def spread(plays: IntArray, turn: IntArray, whole: IntArray, arrived: NDArray[np
         arrived[plays[0, i]] = True
     for j in range(plays.shape[0]):
         for i in turn:
-            whole[j, place(plays[0, i])] = plays[j, i]
+            whole[j, unsigned(plays[0, i])] = plays[j, i]
 
 
 class OneByOne:

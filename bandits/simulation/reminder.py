@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..numerics.arrays import IntArray
-from ..numerics.kernels import kernel, place
+from ..numerics.kernels import kernel, unsigned
 from ..protocol import Abilities, Agent, Problem
 
 __all__ = ["Reminder"]
@@ -20,7 +20,7 @@ def write_played(note: NDArray[Any], action: IntArray, out: NDArray[Any]) -> Non
     """Write what belongs to the arm that was played: note is (n, K, B), out (n, B)."""
     for i in range(out.shape[0]):
         for b in range(action.size):
-            out[i, b] = note[i, place(action[b]), b]
+            out[i, b] = note[i, unsigned(action[b]), b]
 
 
 class Reminder:

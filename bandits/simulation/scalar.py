@@ -38,7 +38,7 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..errors import BadParameter, place_in
+from ..errors import BadParameter, location_in
 from ..numerics.kernels import inline, kernel
 from ..numerics.philox import Key, Word, beta_at, normal_pair, uniform_at
 from ..numerics.streams import Streams
@@ -176,7 +176,7 @@ class ScalarAgent:
         returned = act.overloads[given].signature.return_type
         if not isinstance(returned, types.Integer):
             code = act.py_func.__code__
-            where = place_in(code.co_filename, code.co_firstlineno, code.co_name)
+            where = location_in(code.co_filename, code.co_firstlineno, code.co_name)
             raise TypeError(f"act returns {returned}, expected a whole number, the arm, in every case ({where})")
         self._returns_arms = True
 

@@ -25,7 +25,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, place_of, with_place
+from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
 from ..registry import find, lookup
 from ..text.wording import shortened
 from .arrivals import Arrivals
@@ -171,13 +171,13 @@ class Spec:
         except BanditsError as error:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
-            where = "" if entry.origin.startswith("bandits.") else place_of(error)
+            where = "" if entry.origin.startswith("bandits.") else location_of(error)
             remedy = _constructor(self.kind, entry.target, arguments, parameters)
             raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
         except (Exception, SystemExit) as error:
             if self.kind == "agent":
                 raise  # costs its own cells only, and is reported with them
-            raise BadParameter(f"{self.kind} {self.label}: {with_place(error)}") from error
+            raise BadParameter(f"{self.kind} {self.label}: {with_location(error)}") from error
 
     def as_json(self) -> dict[str, Any]:
         """The declaration as plain data, for `from_json`."""

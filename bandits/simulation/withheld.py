@@ -19,7 +19,7 @@ from numpy.typing import NDArray
 
 from ..errors import PlayError
 from ..numerics.arrays import IntArray
-from ..numerics.kernels import kernel, place
+from ..numerics.kernels import kernel, unsigned
 from ..protocol import Abilities, Agent, Feedback, Problem, method
 from .state import leaves, part
 
@@ -38,8 +38,8 @@ def put_aside(tables: Any, aside: NDArray[np.uint64], lanes: IntArray, action: I
         own = 1 if table.shape[1] > 1 else 0
         for i in range(table.shape[0]):
             for j in range(lanes.size):
-                b = place(lanes[j])
-                aside[start + j] = table[i, place(action[b] * own), b]
+                b = unsigned(lanes[j])
+                aside[start + j] = table[i, unsigned(action[b] * own), b]
             start += lanes.size
 
 
@@ -51,8 +51,8 @@ def put_back(tables: Any, aside: NDArray[np.uint64], lanes: IntArray, action: In
         own = 1 if table.shape[1] > 1 else 0
         for i in range(table.shape[0]):
             for j in range(lanes.size):
-                b = place(lanes[j])
-                table[i, place(action[b] * own), b] = aside[start + j]
+                b = unsigned(lanes[j])
+                table[i, unsigned(action[b] * own), b] = aside[start + j]
             start += lanes.size
 
 

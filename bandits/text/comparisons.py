@@ -9,7 +9,7 @@ from typing import Any
 
 from .numbers import p_value, percent, rounded_up, whole, with_error
 
-__all__ = ["answer_line", "gain_text", "pair_line", "sequential_note", "verdict_line", "who_won"]
+__all__ = ["claim_line", "gain_text", "pair_line", "sequential_note", "verdict_line", "who_won"]
 
 
 def pair_line(pair: Mapping[str, Any]) -> str:
@@ -72,7 +72,7 @@ def sequential_note(alpha: float, fewest: int) -> str:
     )
 
 
-def answer_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
+def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
     """What a neural run says of the arm that its claim is about.
 
     Args:

@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -46,11 +46,11 @@ def move(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Pay, and write the ``following`` state, whose distribution function is ``reached``, (S, K, S)."""
     for b in range(state.size):
-        s, a = place(state[b]), place(action[b])
+        s, a = unsigned(state[b]), unsigned(action[b])
         reward[b] = 1.0 if noise[b] < rewards[s, a] else 0.0
         regret[b] = gaps[s, a]
         other = 0
-        while other < reached.shape[2] - 1 and uniform[b] >= reached[s, a, place(other)]:
+        while other < reached.shape[2] - 1 and uniform[b] >= reached[s, a, unsigned(other)]:
             other += 1
         following[b] = other
 

@@ -21,7 +21,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.labelling.answers import read_answers
+from bandits.labelling.guesses import read_guesses
 from bandits.labelling.patterns import groups_of, links_between
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
@@ -75,7 +75,7 @@ class Failures:
         columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)
-            table = read_answers(data, label, guess, right, names, digest, decimal)
+            table = read_guesses(data, label, guess, right, names, digest, decimal)
             checked, self.note = table.checked, table.note
             items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
             guesses = None if table.guesses is None else table.guesses[checked]

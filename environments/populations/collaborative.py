@@ -27,7 +27,7 @@ import numpy as np
 
 from bandits.network import Design, Network
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem
@@ -77,10 +77,10 @@ def pay(
         mean, z = means[bandit[learners[g]]], noise[learners[g]]
         if sd < 0.0:
             for b in range(arm.shape[1]):
-                reward[g, b] = 1.0 if z[b] < mean[place(arm[g, b])] else 0.0
+                reward[g, b] = 1.0 if z[b] < mean[unsigned(arm[g, b])] else 0.0
         else:
             for b in range(arm.shape[1]):
-                reward[g, b] = mean[place(arm[g, b])] + sd * z[b]
+                reward[g, b] = mean[unsigned(arm[g, b])] + sd * z[b]
 
 
 @kernel
@@ -89,7 +89,7 @@ def take_gaps(gaps: FloatArray, bandit: IntArray, action: IntArray, regret: Floa
     for i in range(action.shape[0]):
         gap = gaps[bandit[i]]
         for b in range(action.shape[1]):
-            regret[i, b] = gap[place(action[i, b])]
+            regret[i, b] = gap[unsigned(action[i, b])]
 
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")

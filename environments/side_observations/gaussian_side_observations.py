@@ -22,7 +22,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
@@ -48,7 +48,7 @@ def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None
 def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray, out: FloatArray) -> None:
     """``mean + sd[action] * noise``, 0 where sd is negative, which stands for infinity: sd is (K,), the rest (B,)."""
     for b in range(action.size):
-        level = sd[place(action[b])]
+        level = sd[unsigned(action[b])]
         out[b] = mean + level * noise[b] if level >= 0.0 else 0.0
 
 
@@ -72,7 +72,7 @@ def play_round(
             draw_pair(key, t, k // 2, noise[0], noise[1])
         observe_arm(means[k], sd[k], action, noise[k % 2], observations[k])
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         reward[b] = observations[a, b]
         regret[b] = gaps[a]
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.correlations import correlated, positions_in_a_row, root_of_correlations
-from bandits.numerics.kernels import kernel, place
+from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import NORMAL_SERIES, UNIFORM_SERIES, Key
 from bandits.numerics.streams import Stream, Streams, fill_normal_series, fill_uniform_series
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray
@@ -146,7 +146,7 @@ def gaussian_round(
     """Reward ``mean + sd * noise`` and gap of each lane's action; means and gaps are (K, 1) or (K, B)."""
     per_lane = 0 if means.shape[1] == 1 else 1
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         reward[b] = means[a, b * per_lane] + sd[a] * noise[b]
         regret[b] = gaps[a, b * per_lane]
 
@@ -163,7 +163,7 @@ def bernoulli_round(
     """Reward 1 where the uniform lies below the action's mean, else 0; means and gaps are (K, 1) or (K, B)."""
     per_lane = 0 if means.shape[1] == 1 else 1
     for b in range(action.size):
-        a = place(action[b])
+        a = unsigned(action[b])
         reward[b] = 1.0 if uniform[b] < means[a, b * per_lane] else 0.0
         regret[b] = gaps[a, b * per_lane]
 

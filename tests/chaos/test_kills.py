@@ -18,7 +18,7 @@ import pytest
 from ray_nodes import QUIET, Nodes
 
 from bandits import agent, load_plugin
-from bandits.cli.requests import find_experiment
+from bandits.cli.experiments import find_experiment
 from bandits.runs import resume, start
 from bandits.scheduler import agenda
 from bandits.scheduler.progress import SilentProgress

@@ -95,3 +95,12 @@ def test_runs_with_other_rounds_have_no_report_together(place, tmp_path):
     start(STUDY.replace(horizon=100, agents=[agent("moss")]), tmp_path / "short", SERIAL)
     with pytest.raises(UsageError, match=r"different rounds.*--at"):
         write_report([place, tmp_path / "short"])
+
+
+def test_a_run_of_pooled_seeds_is_read_beside_one_of_its_seeds_without_counting_it_twice(bandits):
+    small = ("run", "quickstart", "--agents", "ucb1,moss", "--horizon", 20, "--replications", 5, "--quiet")
+    for seed in (1, 2):
+        bandits(*small, "--seed", seed, "--out", f"seed-{seed}")
+    assert bandits("merge", "seed-1", "seed-2", "--out", "both").code == 0
+    assert {row["replications"] for row in bandits("show", "both", "seed-1", "--json").json} == {5, 10}
+    assert bandits("report", "both", "seed-1").code == 0

@@ -45,7 +45,7 @@ def failed(tmp_path):
 
 def test_load_warns_and_the_summary_says_which_row_is_empty_and_why(failed, monkeypatch):
     load(failed)  # says nothing: `start` has said it, and warnings are errors here
-    monkeypatch.setattr(run_folder, "_said", set())  # as in another process
+    monkeypatch.setattr(run_folder, "_warned", set())  # as in another process
     with pytest.warns(FailureWarning, match=WARNING) as caught:
         log = load(failed)
     assert caught[0].filename == __file__

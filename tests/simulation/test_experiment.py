@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bandits import Experiment, agent, environment, register_agent
-from bandits.cli.requests import adjust
+from bandits.cli.experiments import adjust
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.simulation.experiment import log_spaced
 

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Feedback, Problem, Streams, agent, environment, register_agent, registry, simulate
+from bandits.cli.experiments import with_changes
 from bandits.cli.options import Changes
-from bandits.cli.requests import with_changes
 from bandits.errors import BadParameter, PlayError
 from bandits.scheduler.settings import Settings
 from bandits.simulation.arrivals import Arrivals

@@ -16,7 +16,7 @@ from bandits import (
     register_agent,
     simulate,
 )
-from bandits.errors import BadParameter, PlayError, place_in, with_place
+from bandits.errors import BadParameter, PlayError, location_in, with_location
 from bandits.simulation import job as jobs
 from bandits.simulation import probe
 
@@ -296,12 +296,12 @@ def test_the_line_is_that_of_the_author_not_of_the_library_that_raised():
 
     with pytest.raises(ValueError) as caught:
         mine()
-    assert re.search(r"into shape \(4,\) \(test_slips\.py:\d+, in mine\)$", with_place(caught.value))
+    assert re.search(r"into shape \(4,\) \(test_slips\.py:\d+, in mine\)$", with_location(caught.value))
 
 
 def test_a_line_of_a_notebook_is_told_by_its_cell():
-    assert place_in("/tmp/ipykernel_12/3456.py", 3, "act") == "line 3 of a notebook cell, in act"
-    assert place_in("/home/me/mine.py", 3, "act") == "mine.py:3, in act"
+    assert location_in("/tmp/ipykernel_12/3456.py", 3, "act") == "line 3 of a notebook cell, in act"
+    assert location_in("/home/me/mine.py", 3, "act") == "mine.py:3, in act"
 
 
 # --- the probe itself

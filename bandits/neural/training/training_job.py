@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from ...errors import BanditsError, PlayError
 from ...registry import lookup
-from ...scheduler.jobs import CellJob, Estimate, Output
+from ...scheduler.jobs import Estimate, Job, Output
 from ...scheduler.replay import Replayed
 from ...store.cache import cache_folder
 from ...store.run_folder import SCHEMA
@@ -25,7 +25,7 @@ _STEP_S = 0.01  # a guess, of the small models here
 
 
 @dataclass(frozen=True)
-class TrainingJob(CellJob):
+class TrainingJob(Job):
     """Trains one model, or finds it in the cache.
 
     Attributes:
@@ -100,7 +100,7 @@ class TrainingJob(CellJob):
         with suppress(OSError):  # a disk that is full
             self._news_file.write_text(line, encoding="utf-8")
 
-    def news(self, since: float) -> str | None:
+    def progress_note(self, since: float) -> str | None:
         """How far the training is, if a process on this machine runs it."""
         try:
             fresh = self._news_file.stat().st_mtime >= since

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from ...statistics.comparison import Comparison, Gain, gains_over
-from ...text.comparisons import answer_line, gain_text
+from ...text.comparisons import claim_line, gain_text
 from ...text.wording import count
 from ..grouping import grouped
 from .records import TrialRecords
@@ -46,7 +46,7 @@ class Outcome:
     @property
     def line(self) -> str:
         """The outcome in plain words."""
-        return answer_line(*self.methods, self.metric, asdict(self.gain))
+        return claim_line(*self.methods, self.metric, asdict(self.gain))
 
 
 def by_task(arms: Sequence[Arm]) -> list[list[Arm]]:

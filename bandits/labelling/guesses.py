@@ -16,7 +16,7 @@ from ..tables.files import read_table
 from ..tables.standard import standardised
 from ..tables.table import Table
 
-__all__ = ["Guesses", "read_answers"]
+__all__ = ["Guesses", "read_guesses"]
 
 
 @dataclass(frozen=True, eq=False)
@@ -46,7 +46,7 @@ class Guesses:
 
 
 @lru_cache(maxsize=4)
-def read_answers(
+def read_guesses(
     data: Any, label: str | None, guess: str | None, right: str | None, features: tuple[str, ...] | None = None,
     digest: str | None = None, decimal: str | None = None,
 ) -> Guesses:  # fmt: skip  # arguments in rows that belong together
