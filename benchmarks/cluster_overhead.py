@@ -1,8 +1,9 @@
 """What does a Ray cluster cost for tasks of a second? ``python benchmarks/cluster_overhead.py`` takes 90 seconds.
 
-Two nodes of one core each run on this machine, on loopback. They play UCB1 and write the usual log. Measured is the
-stretch in which both are at work: the share of their time in which they play no task, and the CPU time spent beside
-them: by the run, which hands out tasks and writes the log, and by Ray's services. Run it on a quiet machine.
+Nodes of one core each run on this machine, on loopback: as many as the argument says, or else so many, up to four, that
+a core is left for the head. They play UCB1 and write the usual log. Measured is the stretch in which all are at work:
+the share of their time in which they play no task, and the CPU time spent beside them: by the run, which hands out
+tasks and writes the log, and by Ray's services. Run it on a quiet machine.
 """
 
 import os
@@ -24,7 +25,8 @@ from bandits.scheduler.progress import SilentProgress
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests"))
 from ray_nodes import QUIET, Nodes
 
-NODES, WARM_UP_S, MEASURED_S, COOL_DOWN_S = 2, 10.0, 45.0, 3.0
+NODES = int(sys.argv[1]) if sys.argv[1:] else max(1, min(4, (os.cpu_count() or 1) - 1))
+WARM_UP_S, MEASURED_S, COOL_DOWN_S = 10.0, 45.0, 3.0
 ENDLESS = Experiment(
     name="overhead",
     environments=[environment("bernoulli", means=np.linspace(0.1, 0.6, 10).tolist())],

@@ -14,6 +14,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Generator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from importlib import import_module
@@ -136,14 +137,17 @@ def _receive(connection: Any, address: str | None) -> Result | int | str:
 
 def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
     """Hand tasks to Ray, and results back: first of all how many tasks it can take at once."""
-    ray, lock = import_module("ray"), threading.Lock()
+    ray, lock, sender = import_module("ray"), threading.Lock(), ThreadPoolExecutor(1)
 
     def send(message: object) -> None:
         with lock, suppress(OSError):  # the driver may be gone
             connection.send(message)
 
     def send_result(task: Task, since: float, done: Any) -> None:
-        send(_result(ray, done, task, since))
+        """Called in the thread with which Ray hands out tasks: a node would wait while the pipe takes the log."""
+        result = _result(ray, done, task, since)
+        with suppress(RuntimeError):  # the relay is ending
+            sender.submit(send, result)
 
     os.chdir(next(iter(_homes[1:]), os.sep))  # Ray looks for modules in this folder, which may be a run from anybody
     try:
