@@ -21,7 +21,9 @@ quickstart: $(READY)  ## install into .venv, run the first experiment, print its
 	  $(BIN)/bandits run quickstart --report --out results/quickstart; \
 	fi
 
-test: lint types unit  ## install into .venv, then lint, types and all tests
+test: lint  ## install into .venv, then lint, types and all tests
+	@# types are checked in the time that the tests leave idle
+	@$(MAKE) --no-print-directory -j2 types unit
 
 lint: $(READY_DEV)
 	@echo "== lint =="
@@ -30,7 +32,7 @@ lint: $(READY_DEV)
 
 types: $(READY_DEV)
 	@echo "== types =="
-	$(BIN)/mypy
+	nice $(BIN)/mypy
 
 unit: $(READY_DEV)
 	@echo "== tests =="

@@ -7,10 +7,18 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-__all__ = ["anchor", "described", "inline", "items", "parts", "prose", "shown", "signature"]
+from bandits.former_names import RENAMED
+
+__all__ = ["anchor", "described", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
 
 WIDTH = 100  # of a signature on one line
 SECTION = re.compile(r"^(Args|Attributes|Returns|Raises|References|Yields):$", flags=re.M)
+
+
+def names_of(module: Any) -> list[str]:
+    """The public names of a module, without former ones."""
+    former = RENAMED.get(module.__name__.removeprefix("bandits."), {})
+    return [name for name in module.__all__ if name not in former]
 
 
 def parts(text: str) -> dict[str, str]:

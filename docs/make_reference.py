@@ -18,9 +18,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from docstrings import anchor, described, inline, items, parts, prose, shown, signature
+from docstrings import anchor, described, inline, items, names_of, parts, prose, shown, signature
 
-from bandits.former_names import RENAMED
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec
@@ -102,12 +101,6 @@ def registered_list(kind: Any, title: str) -> str:
     blocks = [f"## {folder}\n\n" * bool(folder) + "\n".join(lines) for folder, lines in sorted(by_folder.items())]
     how = f"`bandits list {kind}s NAME` explains one, with its parameters."
     return "\n\n".join([f"# {title}", how, *blocks]) + "\n"
-
-
-def names_of(module: Any) -> list[str]:
-    """The public names of a module, without former ones."""
-    former = RENAMED.get(module.__name__.removeprefix("bandits."), {})
-    return [name for name in module.__all__ if name not in former]
 
 
 def python_list() -> str:

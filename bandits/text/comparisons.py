@@ -120,9 +120,9 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
     wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
     wins[0] += f" {of}"
     least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
-    sure = f"each time the best with a probability of at least {math.floor(100 * least)} %"
+    sure = f"(at least {math.floor(100 * least)} % sure)"
     unclear = len(ranked) - won.total()
-    return f"{', '.join(wins)}, {sure}{f'; on {unclear} no agent won clearly' * bool(unclear)}."
+    return f"{', '.join(wins)} {sure}{f'; on {unclear} no agent won clearly' * bool(unclear)}."
 
 
 def gain_text(gain: Mapping[str, Any]) -> str:

@@ -22,7 +22,7 @@ MIXED += [[1, None, 0.8, 0.5, None], [None, 1.5, None, 1, 1]]
 E10 = environment("gaussian_side_observations", means=[1, 0.8, 0.7, 0.5, 0.6], sigma=MIXED).named("E10")
 FREE = environment("gaussian_side_observations", means=[0.9, 0.7, 0.5], graph="full").named("free")
 HORIZON, REPLICATIONS = 300, 12
-E10_CONSTANT, E10_ALLOCATION = 6.72916667, [np.nan, 0, 19.09722222, 2, 0]  # specification, section 1.5
+E10_CONSTANT, E10_ALLOCATION = 6.72916667, [np.nan, 0, 19.09722222, 2, 0]  # of the worked instance E10
 
 
 @pytest.fixture(scope="module")

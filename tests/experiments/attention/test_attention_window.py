@@ -55,7 +55,7 @@ def test_the_best_window_in_closed_form(examples, lipschitz, noise_std, kappa):
     [(20, 1, 0.1, 5.48, 5.48), (100, 0.3, 0.1, 5.48, 5.48), (100, 3, 0.1, 11.34, 11.34), (100, 1, 1, 2.65, 1.84)],
 )
 def test_the_window_of_least_error_is_where_a_search_has_found_it(examples, lipschitz, noise_std, affine, relu):
-    """Specification, 3.5, R3a: the mean of 2400 contexts in five dimensions, one cell of the grid more or less."""
+    """The mean of 2400 contexts in five dimensions, one cell of the grid more or less."""
     grid = 5.48 * 1.2 ** np.arange(-8.0, 7)
     for function, expected in {"affine": affine, "relu": relu}.items():
         x, y, q, target = draw_contexts(
