@@ -62,7 +62,7 @@ class Compiled(partial[Any]):
 
     def __reduce__(self) -> str | tuple[Any, ...]:
         """Travel by name if it is one of the package's, else as the Python function: others compile for themselves."""
-        module, name = self.py_func.__module__, self.py_func.__qualname__
+        module, name = self.py_func.__module__ or "", self.py_func.__qualname__  # `eval` gives no module
         if module.startswith("bandits.") and getattr(sys.modules.get(module), name, None) is self:
             return name
         return _again, (self.py_func, self.options)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import copy
 
+import cloudpickle
 import numpy as np
 import pytest
 
@@ -100,3 +101,12 @@ def test_a_copy_of_the_agent_goes_on_alone():
     other.update(4, np.array([0, 0]), Feedback(reward=np.zeros(2), regret=np.zeros(2)))
     assert player.pulls[:, 0].tolist() == [1, 1, 1]
     assert other.pulls[:, 0].tolist() == [2, 1, 1]
+
+
+def test_a_formula_of_a_script_or_notebook_can_be_sent_to_a_worker():
+    @index_policy
+    def pessimist(mean):
+        return -mean
+
+    sent = cloudpickle.loads(cloudpickle.dumps(pessimist))
+    assert played(sent, [(0, 1.0), (1, 0.0), (2, 1.0)]).act(4).tolist() == [1, 1]
