@@ -21,9 +21,7 @@ quickstart: $(READY)  ## install into .venv, run the first experiment, print its
 	  $(BIN)/bandits run quickstart --report --out results/quickstart; \
 	fi
 
-test: lint  ## install into .venv, then lint, types and all tests
-	@# types are checked in the time that the tests leave idle
-	@$(MAKE) --no-print-directory -j2 types unit
+test: lint types unit  ## install into .venv, then lint, types and all tests
 
 lint: $(READY_DEV)
 	@echo "== lint =="
@@ -32,7 +30,7 @@ lint: $(READY_DEV)
 
 types: $(READY_DEV)
 	@echo "== types =="
-	nice $(BIN)/mypy
+	$(BIN)/mypy
 
 unit: $(READY_DEV)
 	@echo "== tests =="

@@ -33,7 +33,7 @@ def test_a_run_says_in_one_sentence_who_won_and_how_sure_that_is():
     assert re.match("b won.*regret.*99.9 %", who_won({"x": clear}, "regret"))
     assert re.match("No agent won.* b .*60.0 %, a .*30.0 %", who_won({"x": close}, "regret"))
     several = {"w": clear, "x": clear, "y": {"a": 0.97, "b": 0.03}, "z": close}
-    assert re.match("b won on 2 of 4 .* a won on 1.* at least 9\\d %.* 1 no agent", who_won(several, "regret"))
+    assert re.match("b won on 2 of 4 .* a won on 1.*at least 9\\d %.* 1 no agent", who_won(several, "regret"))
     assert re.match("No agent won.* b leads on 2", who_won({"x": close, "y": close}, "regret"))
     assert who_won({"x": alone}, "regret") == who_won({"x": {"a": math.nan, "b": math.nan}}, "regret") == ""
 
