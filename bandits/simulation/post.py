@@ -1,6 +1,6 @@
 """Rewards on their way to an agent: together, where a round's arrive in one later round, or each in its own time.
 
-`OneByOne` alone could do both. But it writes down every reward by itself, which more than doubles the time of a round.
+`OneByOne` alone could do both. But it writes down every reward by itself, which about doubles the time of a round.
 """
 
 from __future__ import annotations
