@@ -33,7 +33,7 @@ class InstanceBound:
         self, means: Sequence[float], sigma: Sequence[Sequence[float]], kind: str, horizon: int | None
     ) -> None:
         if kind not in KINDS:
-            raise BadParameter(f"--kind must be lp or graves_lai, got '{kind}'")
+            raise BadParameter(f"--program must be lp or graves_lai, got '{kind}'")
         self.means, self.horizon = means, horizon
         try:
             self.exact = lower_bound(means, sigma, "graves_lai")

@@ -13,7 +13,12 @@ OLD_FLAGS = {  # command and flag: the flag that the help shows, and what stands
     ("run", "--agent"): ("--agents", "+"),
     ("tune", "--only"): ("--agents", ""),
     ("compare", "--against"): ("--reference", ""),
+    ("plot", "--log"): ("--log-axes", ""),
     ("choose", "--every"): ("--batch-every", ""),
+    ("choose", "--late"): ("--mean-delay", ""),
+    ("abtest", "--late"): ("--delay-days", ""),
+    ("abtest", "--visitors"): ("--daily-visitors", ""),
+    ("bound", "--kind"): ("--program", ""),
 }
 
 

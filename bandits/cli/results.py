@@ -242,14 +242,14 @@ def plot(
         list[str],
         Option(
             help="regret, ratio, distribution, difference, allocation, messages, spreading, cost, all; may be "
-            "repeated. For neural runs: answer."
+            "repeated. For neural runs: overview."
         ),
     ] = ["regret"],
     out: Annotated[
         Path | None,
         Option(metavar="FILE", parser=file, help="PNG, SVG or PDF, or a folder; default: RUN/figures/KIND.png."),
     ] = None,
-    log: Annotated[str, Option(help="Logarithmic axes: auto, x, y, xy or none.")] = "auto",
+    log_axes: Annotated[str, Option(help="Logarithmic axes: auto, x, y, xy or none.")] = "auto",
     band: Annotated[
         str | None,
         Option(help="Interval for the mean: t (default), normal or bootstrap. Or median, quantiles or none."),
@@ -279,14 +279,14 @@ def plot(
     from ..plots.files import save_kinds, save_overview
     from ..results.log import load_regret
 
-    choices: dict[str, Any] = {"log": log, "band": band, "at": at, "reference": reference, "against": against}
+    choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
-    if kind == ["answer"]:
+    if kind in (["overview"], ["answer"]):  # one figure; its file is named as it was asked for
         options = (*choices.values(), selection.names(), width)
         if any(value not in (None, "auto") for value in options) or style != "default":
-            raise BadParameter("--kind answer takes no option but --out")
+            raise BadParameter(f"--kind {kind[0]} takes no option but --out")
         opened = selection.load([run])
-        say(save_overview(opened, run, out))
+        say(save_overview(opened, run, out, name=kind[0]))
         _name_damaged(opened)
         return
     opened = load_regret(run, skip_damaged=selection.skip_damaged)

@@ -113,9 +113,9 @@ def abtest(
         str | None,
         Option(metavar="R,R,..", help="To plan: expected conversion rate of each variant, current page first."),
     ] = None,
-    visitors: Annotated[int | None, Option(min=1, help="To plan: visitors per day, for all variants together.")] = None,
+    daily_visitors: Annotated[int | None, Option(min=1, help="To plan: visitors per day, of all variants.")] = None,
     days: Annotated[int | None, Option(min=1, help="Length of the test in days; of results, so far.")] = None,
-    late: Annotated[float, Option(help="Average number of days between a visit and its conversion.")] = 0.0,
+    delay_days: Annotated[float, Option(help="Average number of days between a visit and its conversion.")] = 0.0,
     weekend: Annotated[
         float,
         Option(parser=share("--weekend"), metavar="SHARE", help="Conversion rate at weekends, relative to other days."),
@@ -130,26 +130,28 @@ def abtest(
     """Who won my A/B test, and how sure? Without a file: plan one.
 
     A plan compares what A/B tests and bandits would cost on your page, and how reliable their answers are, such as
-    bandits abtest --rates 3%,3.3%,3.6% --visitors 2000 --days 28
+    bandits abtest --rates 3%,3.3%,3.6% --daily-visitors 2000 --days 28
 
     Example: bandits abtest results.csv
     """
     if data is not None:
         from ..ab_tests.judge import abtest as judge
 
-        if rates is not None or visitors is not None or late or weekend != 1:
+        if rates is not None or daily_visitors is not None or delay_days or weekend != 1:
             raise BadParameter(
-                f"{data} holds results: --rates, --visitors, --late and --weekend plan a test without them"
+                f"{data} holds results: --rates, --daily-visitors, --delay-days and --weekend plan a test without them"
             )
         verdict = judge(data, _roles(columns), split=split, days=days, alpha=alpha, decimal=decimal)
         _print(verdict.as_dict(), verdict.parts(), as_json)
         return
-    if rates is None or visitors is None or days is None:
-        raise BadParameter("name a file with the results of a test, or plan one with --rates, --visitors and --days")
+    if rates is None or daily_visitors is None or days is None:
+        raise BadParameter(
+            "name a file with the results of a test, or plan one with --rates, --daily-visitors and --days"
+        )
     from ..ab_tests.planning import forecast_of, forecast_parts
     from ..ab_tests.traffic import Plan
 
-    plan = Plan(read_rates(rates), visitors, days, late, weekend, alpha)
+    plan = Plan(read_rates(rates), daily_visitors, days, delay_days, weekend, alpha)
     if not as_json:
         remark(f"simulating {replications:,} tests of {count(days, 'day')}")
     forecast = forecast_of(plan, replications, seed)
@@ -160,7 +162,7 @@ def choose(
     arms: Annotated[int, Option(min=2, help="Number of arms: variants, articles or offers to choose from.")],
     rates: Annotated[str, Option(metavar="LOW,HIGH", help="Lowest and highest click rate that you expect.")],
     visitors: Annotated[int, Option(min=1, help="Visitors in all.")],
-    late: Annotated[float, Option(min=0, help="Average number of other visitors between a visit and its click.")] = 0.0,
+    mean_delay: Annotated[float, Option(min=0, help="Average number of visitors between a visit and its click.")] = 0.0,
     batch_every: Annotated[int, Option(min=1, help="Count clicks only after so many visitors, such as a day's.")] = 1,
     replications: Annotated[int, Option(min=2, help="Number of random problems.")] = 500,
     *,
@@ -172,7 +174,7 @@ def choose(
     """
     from ..choosing import Situation, ranking_parts
 
-    situation = Situation(arms, read_rates(rates), visitors, late, batch_every)
+    situation = Situation(arms, read_rates(rates), visitors, mean_delay, batch_every)
     run, log = playing.play(situation.experiment(playing.specs(), replications, playing.seed))
     ranking = situation.ranking(log)
     _print(ranking | {"run": run}, [*ranking_parts(ranking), f"run     {run}"], playing.as_json)
@@ -246,7 +248,7 @@ def bound(
         ),
     ],
     horizon: Annotated[int | None, Option(min=1, help="Also print the bound after this many rounds.")] = None,
-    kind: Annotated[
+    program: Annotated[
         str, Option(help="lp or graves_lai. They differ only if playing the best arm does not show its reward.")
     ] = "lp",
     as_json: AsJson = False,
@@ -260,7 +262,7 @@ def bound(
     from ..lower_bounds import InstanceBound
 
     arms = read_means(means)
-    result = InstanceBound(arms, read_sigma(sigma, len(arms)), kind, horizon)
+    result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
     _print(for_json(result.as_json()), result.parts(), as_json)
 
 

@@ -127,7 +127,7 @@ def save_regret(
     return save(place, "regret", out, agents=agents, log=log)
 
 
-def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None = None) -> Path:
+def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None = None, *, name: str = "answer") -> Path:
     """Draw the overview of a neural run into a file (`bandits.plots.trials.overview`), and return its path.
 
     Raises:
@@ -136,9 +136,9 @@ def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None =
     from .trials.overview import draw_overview
 
     if not isinstance(opened, NeuralLog):
-        raise NotLogged(f"{place} is not a neural run: an answer is drawn of those alone")
+        raise NotLogged(f"{place} is not a neural run: only those have an overview")
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
-    return _written(draw_overview(opened, claim), _file(opened, place, "answer", out, None, None), dpi=120)
+    return _written(draw_overview(opened, claim), _file(opened, place, name, out, None, None), dpi=120)
 
 
 def _save(

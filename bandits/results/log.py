@@ -223,7 +223,7 @@ def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool 
     if not isinstance(opened, Log):
         raise NotLogged(
             f"{opened.folders[0].place} is a neural run, which logs metrics but no regret: use 'bandits show', "
-            "'compare', 'export', 'report' or 'plot --kind answer'"
+            "'compare', 'export', 'report' or 'plot --kind overview'"
         )
     return opened
 

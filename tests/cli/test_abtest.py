@@ -13,11 +13,11 @@ from bandits.cli.typed_numbers import read_rates, whole_number
 from bandits.errors import UsageError
 
 RESULTS = "page,visitors,bought\nA,9000,450\nB,1000,95\n"
-PAGE = ("abtest", "--visitors", 500, "--days", 14, "--replications", 200)
+PAGE = ("abtest", "--daily-visitors", 500, "--days", 14, "--replications", 200)
 
 
 def test_the_answer_names_every_method_with_and_without_a_difference(bandits):
-    answer = bandits(*PAGE, "--rates", "3%,0.05", "--late", 2, "--weekend", 0.5)
+    answer = bandits(*PAGE, "--rates", "3%,0.05", "--delay-days", 2, "--weekend", 0.5)
     assert answer.code == 0, answer.err
     for line in ("A/B test, weekly looks", "top-two Thompson sampling"):
         assert answer.out.count(line) == 2
@@ -54,10 +54,10 @@ def test_how_long_a_test_takes_is_said_whichever_page_is_better(bandits):
         (("--rates", "3,4"), "3 is not between 0 % and 100 %; write 3% or 0.03"),
         (("--rates", "a%,4%"), "--rates: 'a%' is not a number; write 3% or 0.03"),
         (("--rates", "3%"), "at least 2 conversion rates"),
-        (("--rates", "3%,4%", "--late", -1), "late by 0 days or more"),
+        (("--rates", "3%,4%", "--delay-days", -1), "late by 0 days or more"),
         (("--rates", "60%,70%", "--weekend", 9), "over 100 %"),
         (("--rates", "3%,4%", "--weekend", 60), "for 60 %, write 0.6"),
-        (("--rates", "3%,4%", "--visitors", 10**15), "at most 10 million visitors a day"),
+        (("--rates", "3%,4%", "--daily-visitors", 10**15), "at most 10 million visitors a day"),
         (("--rates", "3%,4%", "--alpha", "95%"), "at most 50 %; got 95 %"),
     ],
 )
@@ -71,7 +71,7 @@ def test_bad_input_is_one_line(bandits, options, complaint):
 def test_numbers_are_read_as_people_write_them():
     """Typer alone would read 2.000, which is two thousand in half of Europe, as 2."""
     for text, value in {"2000": 2000, "2,000": 2000, "2_000": 2000, "1.5e3": 1500, "-3": -3}.items():
-        assert whole_number(text, option="--visitors") == value
+        assert whole_number(text, option="--daily-visitors") == value
     for text, complaint in {
         "2.000": "write 2000",
         "2,00": "whole number",
@@ -79,7 +79,7 @@ def test_numbers_are_read_as_people_write_them():
         "0": "at least 1",
     }.items():
         with pytest.raises(UsageError, match=complaint):
-            whole_number(text, option="--visitors", least=1)
+            whole_number(text, option="--daily-visitors", least=1)
     assert read_rates("3%, 3.5%") == read_rates("0.03,0.035") == read_rates("3%;3,5%") == (0.03, 0.035)
 
 
@@ -87,7 +87,7 @@ def test_every_option_reads_them_so(bandits):
     answer = bandits("run", "quickstart", "--horizon", "10.000")
     assert answer.code == 2
     assert re.fullmatch(r"error: --horizon: '10.000' .* write 10000\n", answer.err)
-    assert "at least 1" in bandits("abtest", "--rates", "3%,4%", "--visitors", 9, "--days", 0).err
+    assert "at least 1" in bandits("abtest", "--rates", "3%,4%", "--daily-visitors", 9, "--days", 0).err
     found = bandits(*PAGE, "--rates", "3%,3%", "--alpha", "5%", "--weekend", "60%", "--json").json
     assert found == bandits(*PAGE, "--rates", "3%,3%", "--alpha", 0.05, "--weekend", 0.6, "--json").json
 
@@ -110,7 +110,7 @@ def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
         (("--columns", "page"), "ROLE=COLUMN"),
         (("--split", "most to A"), "such as 90:10"),
         (("--rates", "3%,4%"), "plan a test without them"),
-        (("--late", 3), "plan a test without them"),
+        (("--delay-days", 3), "plan a test without them"),
         (("--decimal", ";"), "--decimal"),
     ],
 )
@@ -124,4 +124,4 @@ def test_wrong_options_beside_results_are_one_line(bandits, tmp_path, options, c
 def test_without_results_a_plan_is_needed(bandits):
     answer = bandits("abtest", "--rates", "3%,4%")
     assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "--rates, --visitors and --days" in answer.err
+    assert "--rates, --daily-visitors and --days" in answer.err

@@ -39,7 +39,7 @@ def test_json_is_one_object(bandits):
 
 
 def test_both_kinds_are_reported_for_a_blind_best_arm(bandits):
-    program, exact = bandits(*BLIND, "--json").json, bandits(*BLIND, "--kind", "graves_lai", "--json").json
+    program, exact = bandits(*BLIND, "--json").json, bandits(*BLIND, "--program", "graves_lai", "--json").json
     assert (program["value"], program["graves_lai"]) == pytest.approx((20 / 3, 40 / 3))
     assert exact["value"] == exact["graves_lai"] == pytest.approx(40 / 3)
     assert exact["allocation"] == pytest.approx([0, 400 / 9, 0])
@@ -112,7 +112,7 @@ WRONG = {
     "no such file": (["means.csv", "1"], "--means: cannot read means.csv: No such file"),
     "a folder": (["1,0", "./"], "--sigma: cannot read ./: Is a directory"),
     "no Parquet": (["1,0", "none.parquet"], "--sigma: cannot read none.parquet: No such file"),
-    "kind": (["1,0", "1", "--kind", "exact"], "--kind must be lp or graves_lai, got 'exact'"),
+    "kind": (["1,0", "1", "--program", "exact"], "--program must be lp or graves_lai, got 'exact'"),
 }
 
 

@@ -82,11 +82,11 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     texts = re.findall("<!-- (.*?) -->", (tmp_path / "answer.svg").read_text(), flags=re.S)
     assert any(text.startswith("This run: ") for text in texts)
     assert {"norm (smaller is better)", "end"} & set(texts)
-    refused = bandits("plot", run, "--kind", "answer", "--agents", "ucb1")
+    refused = bandits("plot", run, "--kind", "overview", "--agents", "ucb1")
     assert refused.code == 2
-    assert "--kind answer takes no option but --out" in refused.err
+    assert "--kind overview takes no option but --out" in refused.err
     monkeypatch.setattr("bandits.plots.trials.overview.kept_by_task", lambda opened: {})
-    assert bandits("plot", run, "--kind", "answer", "--out", tmp_path / "no_pictures.svg").code == 0
+    assert bandits("plot", run, "--kind", "overview", "--out", tmp_path).out.strip().endswith("overview.png")
 
 
 @pytest.mark.parametrize("command", ["plot", "watch"])

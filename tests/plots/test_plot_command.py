@@ -113,8 +113,11 @@ def finished(shared):
     [
         (("--kind", "ration"), "no kind of figure is called 'ration'. Did you mean 'ratio'?"),
         (("--kind", "ratio", "--kind", "regret", "--out", "f.png"), "2 figures do not go into the one file f.png"),
-        (("--kind", "allocation", "--log", "x"), "log has no meaning for a figure of kind 'allocation': it is for"),
-        (("--kind", "difference", "--log", "y"), "cannot be logarithmic, differences have both signs"),
+        (
+            ("--kind", "allocation", "--log-axes", "x"),
+            "log has no meaning for a figure of kind 'allocation': it is for",
+        ),
+        (("--kind", "difference", "--log-axes", "y"), "cannot be logarithmic, differences have both signs"),
         (
             ("--kind", "difference", "--reference", "ucb7"),
             "no agent of this run is called 'ucb7'. Did you mean 'ucb1'?",
