@@ -129,21 +129,22 @@ class TrackingPolicy(ProgramPolicy):
         self._mute = self.side.sees.sum(axis=1) == 0  # arms that show nothing
         with np.errstate(divide="ignore"):
             self._per_look = 1.0 / self.side.precision.max(axis=0)
-        self._all = np.arange(size)
+        self._all, self._certain = np.arange(size), np.empty(size, dtype=np.bool_)
 
     def budget(self, t: int) -> float:
         """Plays that one unit of the allocation stands for in round t."""
         raise TypeError(f"{type(self).__name__} does not define budget(t)")
 
-    def certify(self, budget: float, leader: IntArray) -> BoolArray:
-        """Whether each lane's leader is certainly the best arm, (B,)."""
-        raise TypeError(f"{type(self).__name__} does not define certify(budget, leader)")
+    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
+        """Write into ``certain`` whether each lane's leader is certainly the best arm: both are (B,)."""
+        raise TypeError(f"{type(self).__name__} does not define certify(budget, leader, certain)")
 
     def choose(self, t: int) -> IntArray:
         side, action, budget = self.side, self._action, self.budget(t)
         argmax(self.mean, action, self._best)
+        self.certify(budget, action, self._certain)
         seen = self.information, self._per_look, side.best_observer, self.explored, self._exploring
-        lanes = force(self.certify(budget, action), self.a, self.b, *seen, action)
+        lanes = force(self._certain, self.a, self.b, *seen, action)
         if lanes.size or self.always_solve:
             self.solve(self._all if self.always_solve else lanes)
             state = self.pulls, self.mean, self.width, self._mute, side.best_observer

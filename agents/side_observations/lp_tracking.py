@@ -43,10 +43,10 @@ __all__ = ["LPTracking"]
 
 
 @kernel
-def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
-    """Likelihood-ratio test of each lane's leader against every other arm: whether it passes all, (B,)."""
+def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
+    """Likelihood-ratio test of each lane's leader against every other arm: write whether it passes all, (B,)."""
     leader_mean, leader_variance = np.empty(leader.size), np.empty(leader.size)
-    certain = np.ones(leader.size, np.bool_)
+    certain.fill(True)
     for b in range(leader.size):
         root = width[leader[b], b]
         leader_mean[b] = mean[leader[b], b]
@@ -56,7 +56,6 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
             gap = leader_mean[b] - mean[j, b]
             variance = width[j, b] * width[j, b] + leader_variance[b]
             certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
-    return certain
 
 
 @register_agent("lp_tracking", source="this project (derived); guarantee of Atsidakou et al. (2022)")
@@ -87,5 +86,5 @@ class LPTracking(TrackingPolicy):
         log_t = log(float(t))
         return log_t + self.c * log(max(log_t, 1.0))
 
-    def certify(self, budget: float, leader: IntArray) -> BoolArray:
-        return separated(budget, self.mean, self.width, leader)
+    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
+        separated(budget, self.mean, self.width, leader, certain)

@@ -35,10 +35,10 @@ __all__ = ["WGS"]
 
 
 @kernel
-def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray) -> BoolArray:
-    """Whether each arm, and the leader, was seen well enough for its gap, (B,)."""
+def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
+    """Write whether each arm, and the leader, was seen well enough for its gap, (B,)."""
     leader_mean, least_gap = np.empty(leader.size), np.full(leader.size, math.inf)
-    certain = np.ones(leader.size, np.bool_)
+    certain.fill(True)
     for b in range(leader.size):
         leader_mean[b] = mean[leader[b], b]
     for j in range(mean.shape[0]):
@@ -49,7 +49,6 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
     for b in range(leader.size):
         width_b = width[leader[b], b]
         certain[b] &= least_gap[b] * least_gap[b] >= 2.0 * budget * width_b * width_b
-    return certain
 
 
 @register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1")
@@ -77,5 +76,5 @@ class WGS(TrackingPolicy):
     def budget(self, t: int) -> float:
         return 4.0 * self.alpha * log(float(t))
 
-    def certify(self, budget: float, leader: IntArray) -> BoolArray:
-        return seen_enough(budget, self.mean, self.width, leader)
+    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
+        seen_enough(budget, self.mean, self.width, leader, certain)

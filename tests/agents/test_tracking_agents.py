@@ -120,6 +120,15 @@ def test_it_plays_what_the_rule_says_of_the_whole_record(rule, instance, rounds)
     assert [record.explored for record in records] == player.explored.tolist()
 
 
+@pytest.mark.parametrize("name", ["lp_tracking", "wgs"])
+def test_certify_writes_in_which_replications_the_leader_is_certain(name):
+    player = agent(name).build(Problem(n_arms=2, noise_sd=np.ones(2)), Streams(0, 2))
+    player.mean[0], player.width[:] = [1.0, 0.01], 0.1
+    certain = np.array([False, True])
+    player.certify(budget=3.0, leader=np.zeros(2, dtype=np.int64), certain=certain)
+    assert certain.tolist() == [True, False]
+
+
 @pytest.mark.parametrize(("name", "instance", "rounds"), [("lp_tracking", "E2", 1000), ("ossb", "E3", 200)])
 def test_a_round_of_exploration_counts_once_when_its_reward_is_late(name, instance, rounds):
     """All that a round was is known again when its reward arrives, twenty rounds together."""
