@@ -1,9 +1,10 @@
-"""Base classes for families of agents: shared parameters are explained once, and the largest score is played."""
+"""Base classes for families of agents: shared parameters are written once, and the largest score is played."""
 
 from __future__ import annotations
 
 import inspect
 import re
+from typing import Any, get_type_hints
 
 import numpy as np
 
@@ -21,11 +22,14 @@ _ARGS = "\n\nArgs:\n"
 class Family:
     """Agents that share parameters.
 
-    A class explains under "Args" only what is its own. Its other parameters get the lines of its base classes, so that
-    ``help`` and the reference explain every parameter of every agent.
+    A constructor that ends with ``**shared`` also has the keyword-only parameters of its base class, and passes them
+    on. A class explains under "Args" only what is its own. Its signature and its docstring get the rest from its base
+    classes, so that the engine, ``help`` and the reference know every parameter of every agent.
     """
 
     def __init_subclass__(cls) -> None:
+        if "**shared" in str(inspect.signature(cls)):
+            _spell_out_shared(vars(cls)["__init__"], super(cls, cls).__init__)
         own = _explained(cls)
         inherited = {name: lines for base in cls.__mro__[:0:-1] for name, lines in _explained(base).items()}
         missing = [inherited[name] for name in inspect.signature(cls).parameters if name in inherited.keys() - own]
@@ -33,6 +37,16 @@ class Family:
             description, _, sections = inspect.cleandoc(cls.__doc__).partition(_ARGS)
             _, gap, others = sections.partition("\n\n")
             cls.__doc__ = description + _ARGS + "\n".join([*own.values(), *missing]) + gap + others
+
+
+def _spell_out_shared(constructor: Any, base: Any) -> None:
+    """Replace ``**shared`` in the signature of a constructor by the keyword-only parameters of its base class."""
+    signature = inspect.signature(constructor)
+    own = [p for p in signature.parameters.values() if p.kind is not p.VAR_KEYWORD]
+    of_base = inspect.signature(base).parameters
+    shared = [p for name, p in of_base.items() if p.kind is p.KEYWORD_ONLY and name not in signature.parameters]
+    constructor.__signature__ = signature.replace(parameters=own + shared)
+    constructor.__annotations__ |= {p.name: get_type_hints(base).get(p.name, Any) for p in shared}
 
 
 def _explained(cls: type) -> dict[str, str]:

@@ -188,16 +188,8 @@ class LUCB(FixedConfidence):
 class KLLUCB(LUCB):
     """LUCB with bounds from the Kullback-Leibler divergence."""
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        delta: float = 0.05,
-        epsilon: float = 0.0,
-        threshold: Threshold = "proved",
-    ) -> None:
-        super().__init__(problem, streams, delta=delta, epsilon=epsilon, threshold=threshold)
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self.lower, self.upper = np.zeros_like(self.mean), np.ones_like(self.mean)
 
     def step(self, action: IntArray) -> None:

@@ -153,12 +153,12 @@ class LinearPolicy(ScorePolicy):
         self,
         problem: Problem,
         streams: Streams,
+        noise: NoiseLevel | None = None,
+        copies: int = 1,
         *,
         ridge: float | None = None,
         disjoint: bool | None = None,
         tie: Tie = "first",
-        copies: int = 1,
-        noise: NoiseLevel | None = None,
     ) -> None:
         super().__init__(problem, streams, tie)
         self.context, n_models = models_of(problem, disjoint)

@@ -81,7 +81,7 @@ class TrainedNetwork:
     """
 
     def __init__(
-        self, context: Context, n_models: int, streams: Streams, *, units: int, passes: int, rate: float, memory: int
+        self, context: Context, n_models: int, streams: Streams, units: int, passes: int, rate: float, memory: int
     ) -> None:
         check_at_least("units", units, 1)
         check_at_least("passes", passes, 1)
@@ -149,12 +149,22 @@ class NeuralPolicy(ScorePolicy):
     update_some: Callable[[int, IntArray, Feedback, NDArray[np.bool_]], None]
 
     def __init__(
-        self, problem: Problem, streams: Streams, ridge: float, disjoint: bool | None, tie: Tie, **training: Any
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        units: int = 50,
+        passes: int = 2,
+        rate: float = 0.1,
+        memory: int = 5000,
+        ridge: float = 1.0,
+        disjoint: bool | None = None,
+        tie: Tie = "first",
     ) -> None:
         check_ridge(ridge)
         super().__init__(problem, streams, tie)
         context, self._n_models = models_of(problem, disjoint)
-        self.trained, self._ridge = TrainedNetwork(context, self._n_models, streams, **training), ridge
+        self.trained, self._ridge = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory), ridge
         d, size = context.n_features + 1, streams.size
         self._x, self._chosen = zeros((d, 1, size)), zeros((d, size))
 

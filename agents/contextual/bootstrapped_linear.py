@@ -18,7 +18,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -28,7 +28,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ..stochastic._index import Tie
 from ._linear import LinearPolicy, parameter_length
 from ._packed import take
 
@@ -68,13 +67,11 @@ class BootstrappedLinear(LinearPolicy):
         replicates: int = 10,
         weights: Literal["double_or_nothing", "poisson"] = "double_or_nothing",
         prior_sd: float | None = None,
-        ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         check_at_least("replicates", replicates, 1, "it is the number of regressions")
         check_at_least("prior_sd", prior_sd, 0)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, copies=replicates)
+        super().__init__(problem, streams, copies=replicates, **shared)
         self.replicates = replicates
         d, n = self.models.theta.shape[:2]
         self._per_replicate = n // replicates  # one model, or one for each arm

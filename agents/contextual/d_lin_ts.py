@@ -14,12 +14,13 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._discounted import DiscountedRidge, discount_for
 from ._linear import LinearPolicy, prior_of
@@ -51,12 +52,11 @@ class DLinTS(LinearPolicy):
         variation: float = 1.0,
         scale: float | None = None,
         ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
+        super().__init__(problem, streams, noise, ridge=ridge, **shared)
         self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
         self._stream = streams.agent
 

@@ -28,6 +28,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
 
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
@@ -35,7 +36,6 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
-from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._discounted import DiscountedRidge, discount_for
 from ._linear import LinearPolicy, feature_length, parameter_length
@@ -70,17 +70,15 @@ class DLinUCB(LinearPolicy):
         variation: float = 1.0,
         alpha: float = 1.0,
         delta: float = 0.05,
-        ridge: float | None = None,
         scale: float | None = None,
         parameter_norm: float | None = None,
         feature_norm: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         check_at_least("alpha", alpha, 0, "it weighs the widths")
         noise = NoiseLevel(problem, scale, streams.size)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
+        super().__init__(problem, streams, noise, **shared)
         dimension, n_models = self.models.dimension, len(self.models.gram)
         self.gamma = self.models.gamma = discount_for(problem, dimension, variation, gamma)
         self.alpha, self.scale = alpha, noise.level

@@ -8,11 +8,12 @@ This combination is the project's own, for clicks where tastes change. No bound 
 
 from __future__ import annotations
 
+from typing import Any
+
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
 from ._discounted import DiscountedRidge, discount_for
 from .logistic_thompson import LogisticThompson
 
@@ -33,18 +34,9 @@ class DLogisticThompson(LogisticThompson):
     models: DiscountedRidge  # type: ignore[assignment]  # as above
 
     def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        gamma: float | None = None,
-        variation: float = 1.0,
-        v: float = 1.0,
-        ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        self, problem: Problem, streams: Streams, *, gamma: float | None = None, variation: float = 1.0, **shared: Any
     ) -> None:
-        super().__init__(problem, streams, v=v, ridge=ridge, disjoint=disjoint, tie=tie)
+        super().__init__(problem, streams, **shared)
         self.models.gamma = discount_for(problem, self.models.dimension, variation, gamma)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:

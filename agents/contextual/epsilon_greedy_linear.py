@@ -22,7 +22,6 @@ from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive, check_within
-from ..stochastic._index import Tie
 from ..stochastic.epsilon_greedy import explore
 from ._linear import LinearPolicy
 
@@ -49,13 +48,11 @@ class EpsilonGreedyLinear(LinearPolicy):
         epsilon: float = 0.1,
         decay: bool = False,
         c: float = 0.5,
-        ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         check_within("epsilon", epsilon, "[0, 1]")
         check_positive("c", c)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
+        super().__init__(problem, streams, **shared)
         self._fixed, self._decay, self._c = epsilon, decay, c
         self._stream = streams.agent
 

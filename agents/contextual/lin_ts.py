@@ -25,6 +25,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
 
 from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
@@ -32,7 +33,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_within
-from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, prior_of
 from ._ridge import Posterior
@@ -63,13 +63,12 @@ class LinTS(LinearPolicy):
         inflate: bool = False,
         delta: float = 0.05,
         ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
+        super().__init__(problem, streams, noise, ridge=ridge, **shared)
         self.inflate, self.delta = inflate, delta
         self._stream = streams.agent
 

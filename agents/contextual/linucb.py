@@ -63,7 +63,7 @@ class LinUCB(LinearPolicy):
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         check_at_least("alpha", alpha, 0, "it weighs the widths")
         noise = NoiseLevel(problem, None, streams.size) if alpha is None and problem.reward_range else None
-        super().__init__(problem, streams, ridge=ridge, disjoint=self.disjoint, tie=tie, noise=noise)
+        super().__init__(problem, streams, noise, ridge=ridge, disjoint=self.disjoint, tie=tie)
         if alpha is None:
             alpha = 1.0 + math.sqrt(0.5 * log(2.0 / delta))
             alpha *= 1.0 if self.noise else self._scale(problem)

@@ -19,6 +19,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
@@ -28,7 +30,6 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ..stochastic._index import Tie
 from ._linear import LinearPolicy
 from ._ridge import Posterior
 
@@ -77,18 +78,9 @@ class LogisticThompson(LinearPolicy):
     regression = Posterior
     models: Posterior
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        v: float = 1.0,
-        ridge: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
-    ) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, v: float = 1.0, **shared: Any) -> None:
         check_at_least("v", v, 0, "it widens the posterior")
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie)
+        super().__init__(problem, streams, **shared)
         if problem.reward_range != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1], got others: play lin_ts")
         self.v = v

@@ -29,7 +29,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
 from ._context import known_context
 from ._linear import features_of_arms
 from ._trained import NeuralPolicy
@@ -46,26 +45,12 @@ class NeuralLinear(NeuralPolicy):
         scale: Noise level, as in ``lin_ts``: smaller values explore less.
     """
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        scale: float | None = None,
-        units: int = 50,
-        passes: int = 2,
-        rate: float = 0.1,
-        memory: int = 5000,
-        ridge: float = 1.0,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
-    ) -> None:
-        super().__init__(problem, streams, ridge, disjoint, tie, units=units, passes=passes, rate=rate, memory=memory)
-        context = known_context(problem)
-        shown = replace(context, n_features=units, features=None, feature_norm=None, feature_range=None)
-        self.linear = LinTS(
-            replace(problem, context=shown), streams, scale=scale, ridge=ridge, disjoint=disjoint, tie=tie
-        )
+    def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
+        units = len(self.trained.network.inner)
+        shown = replace(known_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None)
+        of_regression = {name: shared[name] for name in ("disjoint", "tie") if name in shared}
+        self.linear = LinTS(replace(problem, context=shown), streams, scale=scale, ridge=self._ridge, **of_regression)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(features_of_arms(context))

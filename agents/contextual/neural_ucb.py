@@ -36,7 +36,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import features_of_arms
 from ._network import Network
@@ -107,27 +106,14 @@ class NeuralUCB(NeuralPolicy):
     remembers_played_arm_only = True
     noise: NoiseLevel | None = None  # only where it is learnt
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        scale: float | None = None,
-        units: int = 50,
-        passes: int = 2,
-        rate: float = 0.1,
-        memory: int = 5000,
-        ridge: float = 1.0,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
-    ) -> None:
-        super().__init__(problem, streams, ridge, disjoint, tie, units=units, passes=passes, rate=rate, memory=memory)
+    def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self.trained.network.outer.fill(0.0)
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale = noise.level
         if noise.learnt:
             self.noise = noise
-        self.variance = Network(*(full(table.shape, 1.0 / units) for table in self.trained.network))
+        self.variance = Network(*(full(table.shape, 1.0 / len(table)) for table in self.trained.network))  # h rows each
         self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:

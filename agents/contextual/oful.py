@@ -24,7 +24,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -34,7 +34,6 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_within
-from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, feature_length, parameter_length
 
@@ -59,19 +58,17 @@ class OFUL(LinearPolicy):
         streams: Streams,
         *,
         delta: float = 0.05,
-        ridge: float | None = None,
         scale: float | None = None,
         parameter_norm: float | None = None,
         radius: Literal["determinant", "closed"] = "determinant",
         feature_norm: float | None = None,
-        disjoint: bool | None = None,
-        tie: Tie = "first",
+        **shared: Any,
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         if feature_norm is not None and radius != "closed":
             raise ValueError(f"feature_norm is of use with radius='closed' alone, got radius='{radius}': leave it out")
         noise = NoiseLevel(problem, scale, streams.size)
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, tie=tie, noise=noise)
+        super().__init__(problem, streams, noise, **shared)
         self.scale = noise.level
         n_models = len(self.models.gram)
         self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)

@@ -93,7 +93,7 @@ class SquareCB(LinearPolicy):
         check_at_least("regression_regret", regression_regret, 0)
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size) if gamma is None and regression_regret is None else None
-        super().__init__(problem, streams, ridge=ridge, disjoint=disjoint, noise=noise)
+        super().__init__(problem, streams, noise, ridge=ridge, disjoint=disjoint)
         self._probabilities = np.empty_like(self._scores)
         self._stream = streams.agent
         if gamma is None:  # where the noise level is learnt, this is for level 1

@@ -19,6 +19,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -32,7 +34,6 @@ from bandits.registry import register_agent
 from .._checks import check_at_least
 from ._gossip import Gossip
 from ._population import required
-from ._sticky import Sticky
 
 __all__ = ["GosineContextAware"]
 
@@ -64,22 +65,11 @@ class GosineContextAware(Gossip):
 
     n_dynamic = 3
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        r: int = 2,
-        alpha: float = 4.0,
-        beta: float = 3.0,
-        sticky: Sticky = "oracle",
-        sticky_size: int | None = None,
-        gamma: float = 0.05,
-    ) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
         design = required(problem.design, "design")
         most = int(design.group_size.max())
         check_at_least("r", r, 1, "1 is a learner alone")
-        super().__init__(problem, streams, alpha=alpha, beta=beta, sticky=sticky, sticky_size=sticky_size, gamma=gamma)
+        super().__init__(problem, streams, **shared)
         fewest = int(design.group_size.min())
         if r > most:
             self.remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")

@@ -30,7 +30,7 @@ class ProgramPolicy(PooledPolicy):
         solver: The programs of all lanes; exact (Graves-Lai) where the leader does not see itself.
     """
 
-    def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
         check_within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
         shape = self.mean.shape

@@ -19,6 +19,8 @@ were measured to stall in a tenth of the replications, with linear regret.
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.numerics.kernels import argmax, kernel, power
@@ -108,21 +110,19 @@ class TrackingPolicy(ProgramPolicy):
         a: In (0, 1/2]. After n rounds of exploration, each arm must be known as well as after ``a n^b / K`` plays of
             its best observer.
         b: Exponent of that rule, in (0, 1).
-        always_solve: Solve the program in every round, not only where it is used: to measure what that costs.
 
     Attributes:
         explored: Rounds in which the leader was not certain, int64 (B,).
     """
 
     remembers = ("_exploring",)
+    always_solve = False
 
-    def __init__(
-        self, problem: Problem, streams: Streams, *, a: float, b: float, gap_floor: float, always_solve: bool = False
-    ) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, a: float = 0.5, b: float = 0.5, **shared: Any) -> None:
         check_within("a", a, "(0, 0.5]", "it scales forced exploration")
         check_within("b", b, "(0, 1)", "forced exploration grows like n^b")
-        super().__init__(problem, streams, gap_floor=gap_floor)
-        self.a, self.b, self.always_solve = a, b, always_solve
+        super().__init__(problem, streams, **shared)
+        self.a, self.b = a, b
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)

@@ -28,6 +28,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.numerics.kernels import argmax, kernel, log
@@ -81,8 +83,8 @@ def resolve_doubts(
 class LPThompson(ProgramPolicy):
     """Explores when a posterior sample says so, with the plays that the program of the lower bound chooses."""
 
-    def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
-        super().__init__(problem, streams, gap_floor=gap_floor)
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self._key, self._normals = streams.agent.key, np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
 

@@ -28,6 +28,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 
 from bandits.numerics.kernels import kernel, log
@@ -64,22 +66,15 @@ class LPTracking(TrackingPolicy):
 
     Args:
         c: Weight of ``log(log(t))`` in the budget; 0 in practice, 3 in proofs.
+        always_solve: Solve the program in every round, not only where it is used: to measure what that costs.
     """
 
     def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        c: float = 0.0,
-        a: float = 0.5,
-        b: float = 0.5,
-        gap_floor: float = 1e-6,
-        always_solve: bool = False,
+        self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
     ) -> None:
         check_at_least("c", c, 0, "it makes exploration larger")
-        super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor, always_solve=always_solve)
-        self.c = c
+        super().__init__(problem, streams, **shared)
+        self.c, self.always_solve = c, always_solve
 
     def budget(self, t: int) -> float:
         """Evidence asked for in round t, and pulls per unit of the allocation."""

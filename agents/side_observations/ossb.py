@@ -18,6 +18,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
 
 import numpy as np
 
@@ -78,20 +79,14 @@ class OSSB(ProgramPolicy):
     remembers = ("_exploring",)
 
     def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        epsilon: float | None = None,
-        gamma: float = 0.0,
-        gap_floor: float = 1e-6,
+        self, problem: Problem, streams: Streams, *, epsilon: float | None = None, gamma: float = 0.0, **shared: Any
     ) -> None:
         if epsilon is None:
             epsilon = min(0.01, 0.5 / problem.n_arms)
         if not 0 <= epsilon < 1 / problem.n_arms:
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
         check_at_least("gamma", gamma, 0, "it makes exploration larger")
-        super().__init__(problem, streams, gap_floor=gap_floor)
+        super().__init__(problem, streams, **shared)
         self.epsilon, self.gamma = epsilon, gamma
         self.explored = np.zeros(streams.size, dtype=np.int64)
         self._exploring = np.zeros(streams.size, dtype=np.int64)

@@ -17,6 +17,8 @@ References:
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -25,7 +27,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
 from .ucb_n import UCBN
 
 __all__ = ["UCBMaxN"]
@@ -51,8 +52,8 @@ def best_seen(mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntAr
 class UCBMaxN(UCBN):
     """UCB-N that plays the best arm that the chosen arm sees; linear regret on asymmetric matrices."""
 
-    def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
-        super().__init__(problem, streams, scale=scale, tie=tie)
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self._any_blind = False  # its own rule takes the place of the one in pooled_ucb
         self._seen_by = np.ascontiguousarray(self.side.sees.T)
 

@@ -19,6 +19,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import Any
 
 import numpy as np
 
@@ -59,18 +60,9 @@ class WGS(TrackingPolicy):
         alpha: Exploration constant; the proof needs more than 2.
     """
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        alpha: float = 2.01,
-        a: float = 0.5,
-        b: float = 0.5,
-        gap_floor: float = 1e-6,
-    ) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
         check_positive("alpha", alpha, "the proof asks for more than 2")
-        super().__init__(problem, streams, a=a, b=b, gap_floor=gap_floor)
+        super().__init__(problem, streams, **shared)
         self.alpha = alpha
 
     def budget(self, t: int) -> float:

@@ -16,7 +16,7 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -28,7 +28,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._improvement import ImprovingPolicy, expected
-from ._index import Tie
 
 __all__ = ["GPEI"]
 
@@ -58,21 +57,8 @@ def write_improvements(root: FloatArray, tried: FloatArray, out: FloatArray) -> 
 class GPEI(ImprovingPolicy):
     """Expected improvement on the best arm so far, where similar arms have similar means."""
 
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        positions: Sequence[float] | Sequence[Sequence[float]] | None = None,
-        length: float = 0.2,
-        center: float | None = None,
-        spread: float | None = None,
-        scale: float | None = None,
-        tie: Tie = "first",
-    ) -> None:
-        super().__init__(
-            problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale, tie=tie
-        )
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self.tried = zeros((problem.n_arms, streams.size))
 
     def score(self, t: int, out: FloatArray) -> None:

@@ -229,24 +229,11 @@ class GPUCB(SmoothPolicy):
     """
 
     def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        c: float = 0.45,
-        delta: float = 0.1,
-        positions: Sequence[float] | Sequence[Sequence[float]] | None = None,
-        length: float = 0.2,
-        center: float | None = None,
-        spread: float | None = None,
-        scale: float | None = None,
-        tie: Tie = "first",
+        self, problem: Problem, streams: Streams, *, c: float = 0.45, delta: float = 0.1, **shared: Any
     ) -> None:
         check_at_least("c", c, 0)
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
-        super().__init__(
-            problem, streams, positions=positions, length=length, center=center, spread=spread, scale=scale, tie=tie
-        )
+        super().__init__(problem, streams, **shared)
         self.c, self.delta = c, delta
 
     def score(self, t: int, out: FloatArray) -> None:

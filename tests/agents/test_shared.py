@@ -8,9 +8,10 @@ import math
 import numpy as np
 import pytest
 
-from bandits import Context, Policy, Problem, agent
+from bandits import Context, Policy, Problem, agent, register_agent
 from bandits.agents import LinUCB
 from bandits.agents._checks import check_at_least, check_positive, check_within
+from bandits.errors import BadParameter
 
 
 @pytest.mark.parametrize(
@@ -52,6 +53,19 @@ def test_a_subclass_explains_the_parameters_that_it_takes_and_its_own_words_come
     assert (description, attributes) == ("My agent.", "Attributes:\n    mine: Something.")
     assert args.startswith("Args:\n    alpha: In my words,\n        on two lines.\n    ridge: Lambda")
     assert "delta:" not in args
+
+
+def test_a_subclass_that_passes_on_shared_parameters_has_them_with_their_defaults_and_types():
+    @register_agent("mine")
+    class Mine(LinUCB):
+        """My agent."""
+
+        def __init__(self, problem, streams, *, more: int = 1, delta: float = 0.5, **shared):
+            super().__init__(problem, streams, delta=delta, **shared)
+
+    assert agent("mine", ridge=2).parameters == {"more": 1, "delta": 0.5, "alpha": None, "ridge": 2.0, "tie": "first"}
+    with pytest.raises(BadParameter, match="tie must be"):
+        _ = agent("mine", tie="last").parameters
 
 
 @pytest.mark.parametrize(("name", "exact"), [("oful", True), ("pooled_ucb", True), ("gp_ucb", True), ("lin_ts", False)])
