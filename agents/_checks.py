@@ -1,4 +1,4 @@
-"""Checks of an agent's parameters, and of the horizon.
+"""Checks of an agent's parameters, and of what it needs to know of the horizon and the contexts.
 
 A parameter that is None was left out, and passes. NaN never passes. ``why`` ends the message: what the parameter means,
 or what to do.
@@ -9,9 +9,9 @@ from __future__ import annotations
 import math
 
 from bandits.errors import UnsupportedProblem
-from bandits.protocol import Problem
+from bandits.protocol import Context, Problem
 
-__all__ = ["check_at_least", "check_positive", "check_within", "known_horizon"]
+__all__ = ["check_at_least", "check_positive", "check_within", "known_context", "known_horizon", "scalar_context"]
 
 
 def check_positive(name: str, value: float | None, why: str = "") -> None:
@@ -50,3 +50,31 @@ def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
     if problem.horizon is None:
         raise UnsupportedProblem(f"needs the horizon {purpose}, got none: {remedy}")
     return problem.horizon
+
+
+def known_context(problem: Problem) -> Context:
+    """What is known of the contexts.
+
+    Raises:
+        UnsupportedProblem: The environment shows none.
+    """
+    if problem.context is None:
+        raise UnsupportedProblem("needs a context, and the environment shows none: play it on linear or classification")
+    return problem.context
+
+
+def scalar_context(problem: Problem) -> tuple[float, float]:
+    """The interval of a context that is one number, shared by the arms.
+
+    Raises:
+        UnsupportedProblem: There is no context, it is no such number, or its interval is unknown.
+    """
+    context = known_context(problem)
+    if context.n_features != 1 or context.per_arm or context.feature_range is None:
+        raise UnsupportedProblem(
+            "needs a context that is one number in a known interval, for all arms: play it on relaxation"
+        )
+    low, high = context.feature_range
+    if not low < high:
+        raise UnsupportedProblem(f"needs an interval of contexts with an inside, got [{low:g}, {high:g}]")
+    return low, high

@@ -108,7 +108,6 @@ class Identifier(Family):
         self._action = empty(size, np.int64)
 
     def answer(self) -> IntArray:
-        """The arm that each replication recommends, -1 while it is undecided."""
         return self.recommended
 
     def leading(self) -> IntArray:

@@ -89,24 +89,12 @@ def choose_pair(
 
 
 @inline
-def renew(
-    mean: FloatArray,
-    pulls: FloatArray,
-    evidence: float,
-    sd: float,
-    a: int,
-    b: int,
-    lower: FloatArray,
-    upper: FloatArray,
-) -> None:
-    """Compute the bounds of one arm."""
-    p, n = mean[a, b], pulls[a, b]
+def bounds(mean: float, pulls: float, evidence: float, sd: float) -> tuple[float, float]:
+    """The least and the largest q with ``pulls kl(mean, q) <= evidence``."""
     if sd > 0.0:
-        width = sd * np.sqrt(2.0 * evidence / n)
-        lower[a, b], upper[a, b] = p - width, p + width
-    else:
-        upper[a, b] = kl_ucb_index(p, n, evidence)
-        lower[a, b] = 1.0 - kl_ucb_index(1.0 - p, n, evidence)
+        width = sd * np.sqrt(2.0 * evidence / pulls)
+        return mean - width, mean + width
+    return 1.0 - kl_ucb_index(1.0 - mean, pulls, evidence), kl_ucb_index(mean, pulls, evidence)
 
 
 @kernel
@@ -114,35 +102,23 @@ def choose_pair_by_bounds(
     mean: FloatArray, pulls: FloatArray, delta: float, practical: bool, sd: float, lower: FloatArray, upper: FloatArray,
     epsilon: float, action: IntArray, pair: IntArray, answer: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """The same with the bounds of each arm. Those in practice change with the samples of all arms."""
+    """The same with the bounds of each arm: the proved ones change where it is played, the others with every sample."""
+    factor = math.pi**2 / 6.0 * mean.shape[0] / delta
     for b in range(answer.size):
+        if not practical:
+            a = unsigned(action[b])
+            lower[a, b], upper[a, b] = bounds(mean[a, b], pulls[a, b], log(factor * pulls[a, b] * pulls[a, b]), sd)
         if answer[b] >= 0 or not complete(pulls, b, action[b], pair):
             continue
         if practical:
             evidence = practical_evidence(samples_so_far(pulls, b), delta)
             for k in range(mean.shape[0]):
-                renew(mean, pulls, evidence, sd, k, b, lower, upper)
+                lower[k, b], upper[k, b] = bounds(mean[k, b], pulls[k, b], evidence, sd)
         best, rival = leader_of(mean, b), -1
         for k in range(mean.shape[0]):
             rival = k if k != best and (rival < 0 or upper[k, b] > upper[rival, b]) else rival
         pair[0, b], pair[1, b] = best, rival
         answer[b] = best if upper[rival, b] - lower[best, b] < epsilon else -1
-
-
-@kernel
-def renew_bounds(
-    mean: FloatArray,
-    pulls: FloatArray,
-    factor: float,
-    sd: float,
-    action: IntArray,
-    lower: FloatArray,
-    upper: FloatArray,
-) -> None:
-    """Bounds of the arm that was played: ``factor`` is pi^2 K / (6 delta)."""
-    for b in range(action.size):
-        a = unsigned(action[b])
-        renew(mean, pulls, log(factor * pulls[a, b] * pulls[a, b]), sd, a, b, lower, upper)
 
 
 @register_agent("lucb", source="Kalyanakrishnan et al. (2012), Sect. 3")
@@ -193,9 +169,6 @@ class KLLUCB(LUCB):
         self.lower, self.upper = np.zeros_like(self.mean), np.ones_like(self.mean)
 
     def step(self, action: IntArray) -> None:
-        """Choose the next pairs, or answer."""
-        practical, factor = self.threshold == "practical", math.pi**2 / 6.0 * self.n_arms / self.delta
-        if not practical:
-            renew_bounds(self.mean, self.pulls, factor, self._sd, action, self.lower, self.upper)
+        practical = self.threshold == "practical"
         state = self.mean, self.pulls, self.delta, practical, self._sd, self.lower, self.upper, self.epsilon
         choose_pair_by_bounds(*state, action, self.pair, self.recommended)

@@ -19,11 +19,10 @@ from bandits.numerics.kernels import inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_at_least
+from .._checks import check_at_least, known_context
 from .._policy import ScorePolicy
 from ..stochastic._index import Tie
 from ..stochastic._rewards import NoiseLevel
-from ._context import known_context
 from ._packed import take
 from ._ridge import Ridge
 

@@ -22,7 +22,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits.numerics.kernels import inner_products, kernel
+from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -38,14 +38,9 @@ DOUBLE_OR_NOTHING = np.array([0.5, 0.5])
 POISSON = np.array([0.36787944117144233 * sum(1 / math.factorial(i) for i in range(n)) for n in range(1, 17)])
 
 
-@kernel
-def resample(uniform: FloatArray, thresholds: FloatArray) -> FloatArray:
-    """How many thresholds lie at or below the uniform: (B,) to (B,)."""
-    weight = np.zeros(uniform.size)
-    for i in range(thresholds.size):
-        for b in range(uniform.size):
-            weight[b] += 1.0 if uniform[b] >= thresholds[i] else 0.0
-    return weight
+def resample(uniform: FloatArray, thresholds: FloatArray) -> IntArray:
+    """How many thresholds lie at or below each uniform."""
+    return thresholds.searchsorted(uniform, side="right")
 
 
 @register_agent("bootstrapped_linear", source="Eckles and Kaptein (2014)")
@@ -95,7 +90,6 @@ class BootstrappedLinear(LinearPolicy):
         own = action if self._per_replicate > 1 else np.zeros_like(action)
         self._round, self._turn = t, self._turn + 1 if t == self._round else 0
         uniforms = self._stream.uniforms(t, (self._turn + 1) * self.replicates)[-self.replicates :]
-        for j, uniform in enumerate(uniforms):
-            times = resample(uniform, self._thresholds)
-            self.models.absorb(own + j * self._per_replicate, self._chosen, reward, times * weight)
+        for j, times in enumerate(resample(uniforms, self._thresholds) * weight):
+            self.models.absorb(own + j * self._per_replicate, self._chosen, reward, times)
         self.models.refresh(t, weight)

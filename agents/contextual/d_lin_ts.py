@@ -61,5 +61,4 @@ class DLinTS(LinearPolicy):
         self._stream = streams.agent
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write the mean of every arm under the sample."""
         inner_products(x, self.models.sample(t, self.scale, self._stream), out)

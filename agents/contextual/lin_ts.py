@@ -79,7 +79,6 @@ class LinTS(LinearPolicy):
         return self.scale * math.sqrt(9.0 * self.models.dimension * log(t / self.delta))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write the mean of every arm under the sample."""
         inner_products(x, self.models.sample(t, self.v(t), self._stream), out)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:

@@ -88,7 +88,6 @@ class LogisticThompson(LinearPolicy):
         self._predictions = np.empty_like(self._scores)
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        """Write the score of every arm under the sample."""
         inner_products(x, self.models.sample(t, self.v, self._stream), out)
 
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:

@@ -29,7 +29,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._context import known_context
+from .._checks import known_context
 from ._linear import features_of_arms
 from ._trained import NeuralPolicy
 from .lin_ts import LinTS
@@ -57,7 +57,6 @@ class NeuralLinear(NeuralPolicy):
         return self.linear.act(t, self.trained.network.units(self._x))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
-        """Learn where ``seen`` (B,) is true."""
         reward = feedback.reward if self.linear.noise is None else self.linear.noise.centred(feedback.reward, seen)
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
         models = self.linear.models

@@ -126,7 +126,6 @@ class NeuralUCB(NeuralPolicy):
         return mean + width
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
-        """Learn where ``seen`` (B,) is true."""
         reward = feedback.reward
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)

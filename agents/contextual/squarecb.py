@@ -35,7 +35,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within, known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
-from ._linear import LinearPolicy, features_of_arms, parameter_length
+from ._linear import LinearPolicy, parameter_length
 
 __all__ = ["SquareCB", "inverse_gap_weights"]
 
@@ -112,9 +112,7 @@ class SquareCB(LinearPolicy):
         return math.sqrt(self.n_arms * horizon / max(regret + square * log(2.0 / delta), 1e-200))
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        self._x = features_of_arms(context)
-        self.score(t, self._x, self._scores)
-        best = self.largest_number(t, self._scores)
+        best = super().act(t, context)
         gamma = self._gamma / self.noise.level if self.noise else self._gamma
         inverse_gap_weights(self._scores, gamma, best, self._best, self._probabilities)
         return self._stream.categorical(t, self._probabilities)

@@ -32,12 +32,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
+from ..stochastic.kl_ucb import common_budget
 from ._program import BoolArray
 from ._tracking import TrackingPolicy
 
@@ -78,8 +79,7 @@ class LPTracking(TrackingPolicy):
 
     def budget(self, t: int) -> float:
         """Evidence asked for in round t, and pulls per unit of the allocation."""
-        log_t = log(float(t))
-        return log_t + self.c * log(max(log_t, 1.0))
+        return common_budget(t, self.c)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
         separated(budget, self.mean, self.width, leader, certain)

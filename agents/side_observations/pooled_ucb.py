@@ -31,7 +31,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -39,6 +39,7 @@ from bandits.registry import register_agent
 from .._checks import check_at_least
 from ..stochastic import ucb1
 from ..stochastic._index import Tie
+from ..stochastic.kl_ucb import common_budget
 from ._pooled import PooledPolicy
 
 __all__ = ["PooledUCB"]
@@ -97,5 +98,4 @@ class PooledUCB(PooledPolicy):
         return action
 
     def _factor(self, t: int) -> float:
-        log_t = log(float(t))
-        return math.sqrt(2.0 * (log_t + self.c * log(max(log_t, 1.0))))
+        return math.sqrt(2.0 * common_budget(t, self.c))

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import copy_matrix, kernel
+from bandits.numerics.kernels import inline, kernel
 from bandits.protocol import FloatArray
 
 __all__ = ["in_box", "least_norm", "residual_sum"]
@@ -27,13 +27,20 @@ MOST_SWEEPS = 30  # of Jacobi's method, which needs some six
 TOLERANCE = 1e-11  # of the gradient, in units of the largest entry of v
 
 
+@inline
+def _rotate(matrix: FloatArray, p: int, q: int, cosine: float, sine: float) -> None:
+    """Rotate the columns p and q."""
+    for i in range(matrix.shape[0]):
+        x, y = matrix[i, p], matrix[i, q]
+        matrix[i, p], matrix[i, q] = cosine * x - sine * y, sine * x + cosine * y
+
+
 @kernel
-def _diagonalise(matrix: FloatArray, vectors: FloatArray) -> None:
-    """Jacobi's eigenvalue method, in place: eigenvalues to the diagonal, eigenvectors to the columns of ``vectors``."""
-    m = matrix.shape[0]
+def _diagonalise(matrix: FloatArray) -> FloatArray:
+    """Jacobi's eigenvalue method: leave the eigenvalues on the diagonal, and return the eigenvectors as columns."""
+    m, vectors = matrix.shape[0], np.zeros(matrix.shape)
     for i in range(m):
-        for j in range(m):
-            vectors[i, j] = 1.0 if i == j else 0.0
+        vectors[i, i] = 1.0
     for _ in range(MOST_SWEEPS):
         off, on = 0.0, 0.0
         for i in range(m):
@@ -47,30 +54,20 @@ def _diagonalise(matrix: FloatArray, vectors: FloatArray) -> None:
                 if matrix[p, q] == 0.0:
                     continue
                 theta = (matrix[q, q] - matrix[p, p]) / (2.0 * matrix[p, q])
-                size = theta if theta >= 0.0 else -theta
-                tangent = 1.0 / (size + np.sqrt(size * size + 1.0))
-                tangent = tangent if theta >= 0.0 else -tangent
+                tangent = (1.0 if theta >= 0.0 else -1.0) / (abs(theta) + np.sqrt(theta * theta + 1.0))
                 cosine = 1.0 / np.sqrt(tangent * tangent + 1.0)
                 sine = tangent * cosine
-                for i in range(m):
-                    x, y = matrix[i, p], matrix[i, q]
-                    matrix[i, p], matrix[i, q] = cosine * x - sine * y, sine * x + cosine * y
-                for i in range(m):
-                    x, y = matrix[p, i], matrix[q, i]
-                    matrix[p, i], matrix[q, i] = cosine * x - sine * y, sine * x + cosine * y
-                for i in range(m):
-                    x, y = vectors[i, p], vectors[i, q]
-                    vectors[i, p], vectors[i, q] = cosine * x - sine * y, sine * x + cosine * y
+                _rotate(matrix, p, q, cosine, sine)
+                _rotate(matrix.T, p, q, cosine, sine)
+                _rotate(vectors, p, q, cosine, sine)
+    return vectors
 
 
 @kernel
-def least_norm(gram: FloatArray, moment: FloatArray, work: FloatArray, out: FloatArray) -> None:
-    """Write the shortest solution of ``gram out = moment``: gram (m, m) is kept, work is (2, m, m)."""
-    m = moment.size
-    matrix, vectors = work[0], work[1]
-    copy_matrix(gram, matrix)
-    out.fill(0.0)
-    _diagonalise(matrix, vectors)
+def least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
+    """The shortest solution x (m,) of ``gram x = moment``."""
+    m, matrix, x = moment.size, gram.copy(), np.zeros(moment.size)
+    vectors = _diagonalise(matrix)
     largest = 0.0
     for i in range(m):
         largest = matrix[i, i] if matrix[i, i] > largest else largest
@@ -81,20 +78,24 @@ def least_norm(gram: FloatArray, moment: FloatArray, work: FloatArray, out: Floa
                 share += vectors[j, i] * moment[j]
             share /= matrix[i, i]
             for j in range(m):
-                out[j] += share * vectors[j, i]
+                x[j] += share * vectors[j, i]
+    return x
+
+
+@inline
+def _descent(gram: FloatArray, moment: FloatArray, x: FloatArray, i: int) -> float:
+    """Minus half of the gradient in coordinate i."""
+    descent: float = moment[i]
+    for j in range(x.size):
+        descent -= gram[i, j] * x[j]
+    return descent
 
 
 @kernel
-def in_box(
-    gram: FloatArray, moment: FloatArray, bound: FloatArray, work: FloatArray, scratch: FloatArray, x: FloatArray
-) -> int:
-    """Move x, some start, to the minimiser with ``|x[j]| <= bound[j]``; the number of steps taken.
-
-    gram is (m, m), moment, bound and x are (m,), work is (3, m, m) and scratch (3, m).
-    """
-    m = moment.size
-    part, slope, step = work[2], scratch[0], scratch[1]
-    state = scratch[2]  # -1 at the lower wall, 0 free, 1 at the upper wall
+def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArray) -> int:
+    """Move x (m,), some start, to the minimiser with ``|x[j]| <= bound[j]``; return the number of steps taken."""
+    m, part, descent = moment.size, np.empty(gram.shape), np.empty(moment.size)
+    state = np.empty(m)  # -1 at the lower wall, 0 free, 1 at the upper wall
     scale = 0.0
     for j in range(m):
         scale = abs(moment[j]) if abs(moment[j]) > scale else scale
@@ -102,27 +103,23 @@ def in_box(
         state[j] = 1.0 if x[j] >= bound[j] else -1.0 if x[j] <= -bound[j] else 0.0
     freed = -1
     for steps in range(20 * m):
-        for i in range(m):  # minus half of the gradient
-            slope[i] = moment[i]
-            for j in range(m):
-                slope[i] -= gram[i, j] * x[j]
         for i in range(m):  # the step of the free ones; the others stay
             for j in range(m):
                 free = state[i] == 0.0 and state[j] == 0.0
                 part[i, j] = gram[i, j] if free else 0.0
-            step[i] = slope[i] if state[i] == 0.0 else 0.0
-        least_norm(part, step, work, slope)
+            descent[i] = _descent(gram, moment, x, i) if state[i] == 0.0 else 0.0
+        step = least_norm(part, descent)
         length, wall = 1.0, -1
         for j in range(m):
-            if state[j] == 0.0 and abs(x[j] + slope[j]) > bound[j]:
-                room = (bound[j] if slope[j] > 0.0 else -bound[j]) - x[j]
-                if room / slope[j] < length:
-                    length, wall = room / slope[j], j
+            if state[j] == 0.0 and abs(x[j] + step[j]) > bound[j]:
+                room = (bound[j] if step[j] > 0.0 else -bound[j]) - x[j]
+                if room / step[j] < length:
+                    length, wall = room / step[j], j
         for j in range(m):
             if state[j] == 0.0:
-                x[j] += length * slope[j]
+                x[j] += length * step[j]
         if wall >= 0:
-            state[wall] = 1.0 if slope[wall] > 0.0 else -1.0
+            state[wall] = 1.0 if step[wall] > 0.0 else -1.0
             x[wall] = state[wall] * bound[wall]
             if wall == freed and length <= 0.0:
                 return steps
@@ -130,10 +127,7 @@ def in_box(
         worst, freed = TOLERANCE * scale, -1
         for i in range(m):
             if state[i] != 0.0 and bound[i] > 0.0:
-                pull = moment[i]
-                for j in range(m):
-                    pull -= gram[i, j] * x[j]
-                pull *= -state[i]  # towards the inside
+                pull = -state[i] * _descent(gram, moment, x, i)  # towards the inside
                 if pull > worst:
                     worst, freed = pull, i
         if freed < 0:

@@ -44,14 +44,14 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import inner_products, kernel, log
+from bandits.numerics.kernels import copy_vector, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._checks import scalar_context
 from .._policy import ScorePolicy
 from ..adversarial._adversarial import draw
-from ..contextual._context import scalar_context
 from ..contextual.squarecb import inverse_gap_weights
 from ._least_squares import in_box, least_norm, residual_sum
 
@@ -89,32 +89,16 @@ def absorb(
 
 @kernel
 def refit(
-    b: int,
-    a: int,
-    scale: float,
-    bound: FloatArray,
-    gram: FloatArray,
-    moment: FloatArray,
-    squares: float,
-    theta: FloatArray,
-    work: FloatArray,
-    scratch: FloatArray,
+    gram: FloatArray, moment: FloatArray, squares: float, scale: float, bound: FloatArray, theta: FloatArray
 ) -> tuple[float, bool]:
-    """Fit theta[a, :, b]; the residual sum of squares, and whether the box was met. Arrays as in `absorb`."""
-    m = bound.size
-    matrix, target, x = work[3], scratch[3], scratch[4]
-    for i in range(m):
-        target[i] = moment[a, i, b] / scale
-        for j in range(m):
-            matrix[i, j] = gram[a, i, j, b]
-    least_norm(matrix, target, work, x)
-    outside = False
-    for i in range(m):
+    """Fit theta (m,) of one arm in one lane; return the residual sum of squares, and whether the box was met."""
+    matrix, target = gram.copy(), moment / scale
+    x, outside = least_norm(matrix, target), False
+    for i in range(x.size):
         outside |= abs(x[i]) > bound[i]
     if outside:
-        in_box(matrix, target, bound, work, scratch, x)
-    for i in range(m):
-        theta[a, i, b] = x[i]
+        in_box(matrix, target, bound, x)
+    copy_vector(x, theta)
     return residual_sum(matrix, target, squares / (scale * scale), x), outside
 
 
@@ -142,7 +126,7 @@ def learn(
     cost and cost^2 over the rounds. ``residual`` (K, B) has every arm's.
     """
     n_arms, m = theta.shape[0], theta.shape[1]
-    work, scratch, bound = np.empty((4, m, m)), np.empty((5, m)), np.empty(m)
+    bound = np.empty(m)
     for b in range(action.size):
         largest, least = max(state[0, b], cost[b]), min(state[1, b], cost[b])
         state[0, b], state[1, b] = largest, least
@@ -153,7 +137,7 @@ def learn(
             bound[j] = 1.0 / ratio if j == 0 else 2.0 * width * slope / scale / j
         for k in range(n_arms):
             if (k == action[b] or scale != state[2, b]) and sums[k, 0, b] > 0.0:
-                left, outside = refit(b, k, scale, bound, gram, moment, sums[k, 1, b], theta, work, scratch)
+                left, outside = refit(gram[k, :, :, b], moment[k, :, b], sums[k, 1, b], scale, bound, theta[k, :, b])
                 residual[k, b] = left
                 state[3, b] = left if outside else 0.0
         state[2, b] = scale

@@ -35,10 +35,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
+from .._checks import check_at_least, scalar_context
 from ..adversarial._adversarial import draw
 from ..adversarial.tsallis_inf import solve
-from ..contextual._context import scalar_context
 
 __all__ = ["TsallisINFBinned"]
 

@@ -25,7 +25,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import kernel, log
+from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -34,15 +34,6 @@ from ._index import update_means
 from ._kl import Evidence
 
 __all__ = ["DMED"]
-
-
-@kernel
-def first_waiting(waiting: FloatArray, action: IntArray) -> None:
-    """Lowest arm that waits, per lane: waiting (K, B) is 1 or 0."""
-    n_arms = waiting.shape[0]
-    for k in range(n_arms - 1, -1, -1):
-        for b in range(action.size):
-            action[b] = k if waiting[k, b] > 0.0 else action[b]
 
 
 @kernel
@@ -92,10 +83,10 @@ class DMED:
         self._plus = 1.0 if plus else 0.0
         self.evidence = Evidence(problem, streams.size)
         self._against, self.log_pulls = np.empty(shape), np.zeros(shape)
-        self._action = np.zeros(streams.size, dtype=np.int64)
+        self._action, self._best = np.zeros(streams.size, dtype=np.int64), np.empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        first_waiting(self.waiting, self._action)
+        argmax(self.waiting, self._action, self._best)  # the lowest arm that waits
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

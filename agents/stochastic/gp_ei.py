@@ -28,29 +28,25 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._improvement import ImprovingPolicy, expected
+from .gp_ucb import add_widths
 
 __all__ = ["GPEI"]
 
 
 @kernel
-def write_improvements(root: FloatArray, tried: FloatArray, out: FloatArray) -> None:
-    """Replace the means in ``out`` (K, B) by the expected improvement.
-
-    ``root`` (K, K, B) is a square root of the covariance, and ``tried`` (K, B) is 1 for arms with a reward, else 0.
-    """
-    for b in range(out.shape[1]):
-        best, any_best = -HUGE, -HUGE
+def write_improvements(width: FloatArray, tried: FloatArray, out: FloatArray) -> None:
+    """Replace the means in ``out`` by the expected improvement, for these standard deviations: all are (K, B)."""
+    best = np.empty(out.shape[1])
+    for b in range(best.size):
+        of_tried, of_all = -HUGE, -HUGE
         for k in range(out.shape[0]):
-            any_best = max(any_best, out[k, b])
-            if tried[k, b] > 0.0:
-                best = max(best, out[k, b])
-        best = best if best > -HUGE else any_best
-        for k in range(out.shape[0]):
-            square = 1e-300
-            for j in range(out.shape[0]):
-                square += root[k, j, b] * root[k, j, b]
-            sd = np.sqrt(square)
-            out[k, b] = sd * expected((best - out[k, b]) / sd)
+            of_all = max(of_all, out[k, b])
+            of_tried = max(of_tried, out[k, b]) if tried[k, b] > 0.0 else of_tried
+        best[b] = of_tried if of_tried > -HUGE else of_all
+    for k in range(out.shape[0]):
+        for b in range(best.size):
+            sd = max(width[k, b], 1e-150)
+            out[k, b] = sd * expected((best[b] - out[k, b]) / sd)
 
 
 @register_agent("gp_ei", source="Jones, Schonlau and Welch (1998)")
@@ -59,10 +55,12 @@ class GPEI(ImprovingPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self.tried = zeros((problem.n_arms, streams.size))
+        self.tried = zeros((problem.n_arms, streams.size))  # 1 for arms with a reward
 
     def score(self, t: int, out: FloatArray) -> None:
-        write_improvements(self.root, self.tried, out)
+        width = np.zeros(out.shape)
+        add_widths(self.root, 1.0, width)
+        write_improvements(width, self.tried, out)
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
         super().update_some(t, action, feedback, seen)

@@ -11,7 +11,6 @@ from scipy.stats import norm
 
 from bandits import Feedback, Policy, Problem, Streams, agent
 from bandits.agents.stochastic._improvement import expected, rise
-from bandits.agents.stochastic.gp_ei import write_improvements
 
 
 def risen(a, b):
@@ -47,8 +46,9 @@ def test_what_a_normal_number_has_above_a_level_is_its_integral(c):
 
 def test_improvement_counts_from_the_best_arm_that_was_tried():
     means, sd = np.array([1.0, 3.0, 2.0]), np.array([0.5, 0.2, 1.0])
-    root, out = np.diag(sd)[..., None].copy(), means[:, None].copy()
-    write_improvements(root, np.array([[1.0], [0.0], [1.0]]), out)
+    player = agent("gp_ei", center=0.0, spread=1.0).build(Problem(n_arms=3, noise_sd=np.ones(3)), Streams(0, 1))
+    player.root[..., 0], player.tried[:, 0], out = np.diag(sd), [1.0, 0.0, 1.0], means[:, None].copy()
+    player.score(1, out)
     by_hand = [s * (norm.pdf(z) + z * norm.cdf(z)) for s, z in zip(sd, (means - 2) / sd, strict=True)]
     np.testing.assert_allclose(out[:, 0], by_hand, atol=1e-12)
 

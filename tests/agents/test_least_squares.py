@@ -10,16 +10,13 @@ from bandits.agents.solver_tuning._least_squares import in_box, least_norm, resi
 
 
 def fit(features, y):
-    m = features.shape[1]
-    out = np.empty(m)
-    least_norm(features.T @ features, features.T @ y, np.empty((2, m, m)), out)
-    return out
+    return least_norm(features.T @ features, features.T @ y)
 
 
 def boxed(features, y, bound, start=None):
     m = features.shape[1]
     x = fit(features, y) if start is None else np.array(start, dtype=np.float64)
-    steps = in_box(features.T @ features, features.T @ y, bound, np.empty((3, m, m)), np.empty((3, m)), x)
+    steps = in_box(features.T @ features, features.T @ y, bound, x)
     assert steps < 20 * m, "the active-set method did not end"
     return x
 
