@@ -55,7 +55,6 @@ class BudgetPolicy:
         return left
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn what the round has brought and spent."""
         assert feedback.costs is not None  # problems with budgets have them
         self.pulls[action, self._lane] += 1.0
         self.paid[action, self._lane] += feedback.reward / self._most

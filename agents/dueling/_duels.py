@@ -53,7 +53,7 @@ class Duellist:
     Attributes:
         n_options: Number of options N.
         wins: How often the option of the row was preferred to that of the column, shape (N, N, B); one replication's
-            lie together.
+            lie together, which makes a round up to twice as fast.
     """
 
     learns_from = ("preference",)
@@ -75,5 +75,4 @@ class Duellist:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from duels one after the other: see `IndexPolicy`."""
         count_wins(self.wins, action, reward, lanes)

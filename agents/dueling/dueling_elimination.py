@@ -136,7 +136,6 @@ class DuelingElimination(Duellist):
         self.recommended = np.full(streams.size, -1 if self.n_options > 1 else 0)
 
     def answer(self) -> IntArray:
-        """The arm that each replication recommends, -1 while it is undecided."""
         return self.recommended
 
     def leading(self) -> IntArray:

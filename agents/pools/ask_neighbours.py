@@ -68,6 +68,5 @@ class AskNeighbours(ScorePolicy):
         self.learn_each(t, action, feedback.reward, self._lane)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards (n,) of the replications ``lanes``, or of all where that is None."""
         lanes = self._lane if lanes is None else lanes
         np.add.at(self.heat, (self._near[action].T, lanes), reward - self.against * (1.0 - reward))

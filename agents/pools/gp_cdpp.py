@@ -95,11 +95,9 @@ class GPCDPP:
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn whether items were errors."""
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards (n,) of the replications ``lanes``, or of all where that is None."""
         lanes = np.arange(action.size) if lanes is None else lanes
         self.known[action, lanes] = np.where(reward > 0.5, 1.0, -1.0)
 

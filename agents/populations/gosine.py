@@ -3,7 +3,7 @@
 Every learner plays UCB(alpha) on S = ceil(K / N) sticky arms of its own and two more, U and L, at first consecutive
 arms from ``i S`` on. At the end of phase j, round j^3,
 
-    1. if L was played more often than U in the phase, they change places;
+    1. if L was played more often than U in the phase, they swap slots;
     2. the learner asks a random neighbour for the arm that it played most in the phase, and L becomes that arm
        unless the learner has it already.
 

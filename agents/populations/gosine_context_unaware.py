@@ -3,7 +3,7 @@
 Every learner plays UCB(alpha) on S sticky arms and two more, U and L. At the end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
-    2. if L was played more often than U they change places: the winner of the two stays;
+    2. if L was played more often than U they swap slots: the winner of the two stays;
     3. each learner asks a random partner, whose recommendation replaces L unless the learner has it already.
 
 Once a bandit's best arm reaches one of its learners it wins its phases, becomes U and stays, so that L only cycles

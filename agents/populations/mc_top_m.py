@@ -63,7 +63,6 @@ class MCTopM:
         return np.where(pulls > 0.0, index, HUGE).reshape(k, n, b)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose one arm for each player: int64, shape (N, B)."""
         k, n, b = self.pulls.shape
         draws = self._stream.uniforms(t, k * n).reshape(k, n, b)
         self._now = self._indices(t)
@@ -80,7 +79,6 @@ class MCTopM:
         return np.where(moves, np.where(choices, draws, -1.0).argmax(axis=0), self.arm)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from what each player got, and whom it met."""
         assert feedback.observations is not None  # players who collide have them
         self.arm, self.seated, self.index = action.copy(), self._sits, self._now
         self.met = feedback.observations > 0.0

@@ -154,7 +154,10 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
     for k in range(n_open):
         mean[k] = players.total[players.open[k, i, b], i, b] / pulls
     for k in range(n_open):
-        better, worse, open_arm = (mean > mean[k] + apart).sum(), (mean < mean[k] - apart).sum(), players.open[k, i, b]
+        better, worse, open_arm = 0, 0, players.open[k, i, b]
+        for other in mean:
+            better += other > mean[k] + apart
+            worse += other < mean[k] - apart
         if worse >= n_open - n_players:
             if n_found == players.rank[i, b]:
                 players.doing[i, b], players.seat[i, b] = STAY, open_arm
@@ -201,7 +204,6 @@ class SICMMAB:
         self._drawn, self._action = np.zeros((2, *shape), dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose one arm for each player: int64, shape (N, B)."""
         if t <= self._seeking:
             draws = self._stream.uniforms(t, len(self._drawn))
             self._drawn[:] = draws * len(self.players.open)
@@ -209,6 +211,5 @@ class SICMMAB:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from what each player got, and whether it met somebody."""
         assert feedback.observations is not None  # players who collide have them
         learn(self.players, action, feedback.reward, feedback.observations, self._seeking, self._log_horizon)

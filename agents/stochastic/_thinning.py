@@ -59,26 +59,26 @@ def _log_gamma(x: float) -> float:
 
 @kernel
 def draw_betas(
-    key: Key, t: int, pairs: IntArray, count: int, shapes: FloatArray, scratch: FloatArray, sample: FloatArray
+    key: Key, t: int, pairs: IntArray, n_pairs: int, shapes: FloatArray, scratch: FloatArray, sample: FloatArray
 ) -> None:
-    """Draw x ~ Beta(a, b), from the gammas of slots 2 arm and 2 arm + 1, for the first ``count`` pairs.
+    """Draw x ~ Beta(a, b), from the gammas of slots 2 arm and 2 arm + 1, for the first ``n_pairs`` pairs.
 
     pairs: lane and arm; shapes: a and b, (2, K, B); sample: x and 1 - x, which is not rounded to 0.
     """
     lanes, arms = pairs[0], pairs[1]
     a, b = scratch[0], scratch[1]
     x, y = sample[0], sample[1]
-    for i in range(count):
+    for i in range(n_pairs):
         a[i] = shapes[0, arms[i], lanes[i]]
         b[i] = shapes[1, arms[i], lanes[i]]
-    for i in range(count):
+    for i in range(n_pairs):
         x[i], y[i] = gamma_first_trials(key, lanes[i], t, arms[i], a[i], b[i])
-    for i in range(count):  # the few that were rejected, or whose shape is below 1
+    for i in range(n_pairs):  # the few that were rejected, or whose shape is below 1
         if x[i] < 0.0:
             x[i] = gamma_at(key, lanes[i], t, 2 * arms[i], a[i], 0 if a[i] < 1.0 else 1)
         if y[i] < 0.0:
             y[i] = gamma_at(key, lanes[i], t, 2 * arms[i] + 1, b[i], 0 if b[i] < 1.0 else 1)
-    for i in range(count):
+    for i in range(n_pairs):
         total = x[i] + y[i]
         x[i] = x[i] / total if total > 0.0 else 0.5
         y[i] = y[i] / total if total > 0.0 else 0.5
@@ -154,7 +154,7 @@ def try_candidates(
     key: Key,
     t: int,
     pairs: IntArray,
-    count: int,
+    n_pairs: int,
     shapes: FloatArray,
     lead: FloatArray,
     scratch: FloatArray,
@@ -164,12 +164,12 @@ def try_candidates(
     lanes, arms = pairs[0], pairs[1]
     a1, b1 = scratch[0], scratch[1]
     x, y = sample[0], sample[1]
-    for i in range(count):
+    for i in range(n_pairs):
         a1[i] = shapes[0, arms[i], lanes[i]] - 1.0
         b1[i] = shapes[1, arms[i], lanes[i]] - 1.0
         x[i] = lead[0, lanes[i]]
         y[i] = lead[1, lanes[i]]
-    for i in range(count):
+    for i in range(n_pairs):
         u, v = uniform_pair(key, lanes[i], t, arms[i])
         rate = b1[i] / y[i] - a1[i] / x[i]
         step = -log(u) / rate
@@ -180,9 +180,9 @@ def try_candidates(
 
 
 @kernel
-def keep_largest(pairs: IntArray, count: int, sample: FloatArray, action: IntArray, best: FloatArray) -> None:
+def keep_largest(pairs: IntArray, n_pairs: int, sample: FloatArray, action: IntArray, best: FloatArray) -> None:
     """Where a pair's sample beats the best of its lane, its arm takes over."""
-    for i in range(count):
+    for i in range(n_pairs):
         lane = pairs[0, i]
         if sample[0, i] > best[lane]:
             best[lane] = sample[0, i]

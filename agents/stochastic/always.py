@@ -36,7 +36,6 @@ class Always:
         self._arm = None if arm is None else np.full(streams.size, arm)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """The same arm in every round: int64, shape (B,)."""
         if self._arm is None and self._find is not None:
             self._arm = self._find(t).copy()
         assert self._arm is not None  # one of the two is there

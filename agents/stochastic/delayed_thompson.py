@@ -60,7 +60,6 @@ class DelayedThompson(IndexPolicy):
         return self.largest(t, self._stream.betas(t, won * grown, (plays - won) * grown))
 
     def played(self, t: int, action: IntArray) -> None:
-        """Count plays that wait for their reward."""
         self.outstanding.played(t, action)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:

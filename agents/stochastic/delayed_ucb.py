@@ -123,7 +123,6 @@ class DelayedUCB(IndexPolicy):
         write_index(self.mean, self.pulls, self.outstanding.plays, self.scale, math.sqrt(self.c * log(t)), out)
 
     def played(self, t: int, action: IntArray) -> None:
-        """Count plays that wait for their reward."""
         self.outstanding.played(t, action)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:

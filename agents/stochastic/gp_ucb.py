@@ -187,7 +187,6 @@ class SmoothPolicy(ScorePolicy):
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
-        """Learn where ``seen`` (B,) is true."""
         reward = feedback.reward
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)

@@ -29,17 +29,17 @@ __all__ = ["GradientBandit"]
 
 @kernel
 def climb(
-    cost: FloatArray, p: FloatArray, rate: float, baseline: FloatArray, count: FloatArray,
+    cost: FloatArray, p: FloatArray, rate: float, baseline: FloatArray, n_rewards: FloatArray,
     action: IntArray, reward: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Change minus the preferences (K, B), then the mean reward and the number of rewards (B,)."""
     for b in range(action.size):
-        step = rate * (reward[b] - baseline[b]) if count[b] > 0.0 else 0.0
+        step = rate * (reward[b] - baseline[b]) if n_rewards[b] > 0.0 else 0.0
         for k in range(cost.shape[0]):
             cost[k, b] += step * p[k, b]
         cost[action[b], b] -= step
-        count[b] += 1.0
-        baseline[b] += (reward[b] - baseline[b]) / count[b]
+        n_rewards[b] += 1.0
+        baseline[b] += (reward[b] - baseline[b]) / n_rewards[b]
 
 
 @register_agent("gradient_bandit", source="Sutton and Barto (2018), Sect. 2.8")

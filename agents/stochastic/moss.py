@@ -115,7 +115,6 @@ class MOSS(IndexPolicy):
         self.indices, self.rate, self.log_share = (np.zeros_like(self.mean) for _ in range(3))
 
     def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
         if self.anytime:
             anytime_indices(self.mean, self.rate, self.log_share, self.scale, t, out)
         else:

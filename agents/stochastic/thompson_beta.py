@@ -133,7 +133,6 @@ class ThompsonBeta:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards one after the other: see `IndexPolicy`."""
         if not all_binary(reward):  # the draw changes nothing for a reward of 0 or 1, so it may be left out
             reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
         absorb(self.shapes, self.mean, self.log_norm, action, reward, lanes, np.empty_like(reward))

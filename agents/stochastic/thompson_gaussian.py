@@ -107,7 +107,6 @@ class ThompsonGaussian:
         self.learn_each(t, action, feedback.reward)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        """Learn from rewards one after the other: see `IndexPolicy`."""
         absorb(self.mean, self.pulls, self.width, self.scale, t, action, reward, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels:
