@@ -90,6 +90,13 @@ def assert_same_log_for_any_batch(cell: Cell, expected: np.ndarray):
         assert job.run(first, size).equals(same), f"{size} from {first} on, in batches of {job.batch}"
 
 
+def same_in_two_batches(cell: Cell):
+    """The log of five replications, whose last two are the same in a batch of their own; the engine checks the arms."""
+    log = SimulationJob(cell, 5).run(0, 5)
+    assert SimulationJob(cell, 2).run(3, 2).equals(log.slice(3 * len(CHECKPOINTS))), cell.label
+    return log
+
+
 def assert_no_leak(cell: Cell, expected: np.ndarray):
     """Perturb the context, the rewards and the observations of lane 2: the others play as before."""
     env, player = build(cell)

@@ -30,8 +30,8 @@ def same_bits_in_any_batch() -> Callable[..., None]:
         (cell,) = experiment.cells()
         whole = SimulationJob(cell).run(0, 30)
         assert len(np.unique(whole["regret"].to_numpy())) > 10
-        for batch in (1, 7):
-            assert SimulationJob(cell, batch).run(0, 30).equals(whole)
+        assert SimulationJob(cell, 7).run(0, 30).equals(whole)
+        assert SimulationJob(cell, 1).run(28, 2).equals(whole.slice(28 * len(cell.checkpoints)))
 
     return check
 

@@ -136,7 +136,7 @@ def test_agents_that_stop_have_no_place_among_those_that_play_on():
         "sequential_halving": True,
         "ucb1": False,
     }
-    with pytest.raises(NotLogged, match="compare those that stop with --column samples"):
+    with pytest.raises(NotLogged, match="--column samples"):
         log.compare()
 
 

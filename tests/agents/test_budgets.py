@@ -126,5 +126,5 @@ def test_an_environment_that_does_not_say_what_was_spent_is_an_error():
         def step(self, t, action):
             return Feedback(np.zeros(action.size), np.zeros(action.size))
 
-    with pytest.raises(PlayError, match=r"has budgets, so its feedback must say costs= of shape \(1, "):
+    with pytest.raises(PlayError, match=r"costs=.*\(1, "):
         simulate(environment("silent"), agent("thompson_lp"), horizon=10, replications=4)

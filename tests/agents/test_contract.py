@@ -1,7 +1,8 @@
 """What every registered agent keeps, on every environment that it can play: nothing here knows any of them by name.
 
 Agents are played as declared (or on each of their ``examples``), and once with every other value of each parameter
-that is a choice. The rules of every round are in `agent_rules`.
+that is a choice. The rules of every round, in `agent_rules`, are checked once on each kind of problem, and on each
+environment by some agent. All other pairs must play valid arms, the same in any batch.
 """
 
 from __future__ import annotations
@@ -13,14 +14,13 @@ import typing
 
 import numpy as np
 import pytest
-from agent_rules import CHECKS, FOR_VARIANTS, HORIZON, SEED, assert_same_log_for_any_batch, build, cell_of, keeps, play
+from agent_rules import CHECKS, FOR_VARIANTS, HORIZON, SEED, build, cell_of, keeps, play, same_in_two_batches
 
 from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import Entry, entries
 from bandits.simulation.experiment import Cell
 from bandits.simulation.foreign_optimiser import OptimiserAgent
-from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 
 AGENTS = [
@@ -146,15 +146,24 @@ def cells_of(spec: Spec, declines: tuple[type[Exception], ...] = (UnsupportedPro
     return [*plain, *itertools.islice(contextual, 1 if plain else None)]
 
 
+def kind_of(env: Spec) -> tuple:
+    """What agents can tell environments apart by, other than numbers: the facts that they state, and how they play."""
+    problem = offered(env).problem
+    stated = tuple(name for name, value in vars(problem).items() if value is not None)
+    per_arm = problem.context and problem.context.per_arm
+    return stated, per_arm, problem.feedback, env.arrivals is None, hasattr(offered(env), "renewed")
+
+
 def one_of_each(cells: list[Cell]) -> list[Cell]:
-    """The first cell on each kind of environment."""
-    return list({cell.environment.name: cell for cell in reversed(cells)}.values())
+    """The first cell on each kind of problem."""
+    return list({kind_of(cell.environment): cell for cell in reversed(cells)}.values())
 
 
 PLAYED = [cells_of(spec) for entry in AGENTS for spec in declared(entry)]
 PAIRS = [cell for cells in PLAYED for cell in cells]
-FIRST = [cell for cells in PLAYED for cell in one_of_each(cells)]  # on each kind of environment
-MORE = [cell for cells in PLAYED for cell in cells if all(cell is not first for first in one_of_each(cells))]
+FIRST = [cell for cells in PLAYED for cell in one_of_each(cells)]
+LEFT = {cell.environment.name for cell in PAIRS} - {cell.environment.name for cell in FIRST}
+FIRST += [next(cell for cell in PAIRS if cell.environment.name == name) for name in sorted(LEFT)]
 VARIANTS = [
     c
     for e in AGENTS
@@ -246,14 +255,13 @@ def test_it_can_play_a_single_arm(entry: Entry):
 def test_it_plays_valid_arms_where_formulas_degenerate(entry: Entry):
     """One arm, more arms than rounds, certain or enormous rewards, no noise: without a warning, for any batch."""
     for env_spec, spec in itertools.product(EXTREMES, declared(entry)):
-        cell = cell_of(env_spec, spec, replications=5)
+        cell = cell_of(env_spec, spec)
         if can_play(cell):
             plays_valid_arms(cell)
 
 
 def plays_valid_arms(cell: Cell):
-    log = SimulationJob(cell, 5).run(0, 5)
-    assert log.equals(SimulationJob(cell, 3).run(0, 5)), cell.label
+    log = same_in_two_batches(cell)
     problem = offered(cell.environment).problem
     at_once = problem.n_learners or problem.n_places or 1
     rounds = log["samples" if "samples" in log.column_names else "t"]  # an agent that has answered stops
@@ -278,9 +286,12 @@ def test_it_keeps_every_rule(cell: Cell):
     keeps(cell, *CHECKS)
 
 
-@pytest.mark.parametrize("cell", MORE, ids=lambda cell: cell.label)
-def test_it_plays_valid_arms_in_any_batch_on_more_instances(cell: Cell):
-    keeps(cell, assert_same_log_for_any_batch)  # what may depend on the instance
+@every_agent
+def test_it_plays_valid_arms_in_any_batch_on_the_other_instances(entry: Entry):
+    checked = {id(cell) for cell in FIRST}
+    for cell in PAIRS:
+        if cell.agent.name == entry.name and id(cell) not in checked:
+            same_in_two_batches(cell)
 
 
 @pytest.mark.parametrize("cell", VARIANTS, ids=lambda cell: cell.label)

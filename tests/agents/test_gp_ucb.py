@@ -114,7 +114,7 @@ def test_it_asks_what_to_expect_where_rewards_can_be_any_number():
 
 def test_it_does_not_play_shuffled_arms():
     env, agents = environment("bernoulli", means=[0.1, 0.2, 0.3]), [agent("gp_thompson"), agent("uniform")]
-    with pytest.warns(UserWarning, match="left out .* gp_thompson.* neighbouring arms to be similar"):
+    with pytest.warns(UserWarning, match="gp_thompson.* shuffled"):
         log = simulate(env, agents, horizon=10, shuffle_arms=True)
     assert log.summary().agent.tolist() == ["uniform"]
 

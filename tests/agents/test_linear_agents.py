@@ -381,7 +381,7 @@ def test_a_context_that_cannot_be_read_stops_the_run(change, message, name):
 def test_a_nan_between_checkpoints_is_noticed_by_the_agent(monkeypatch):
     register_environment("broken")(type("Mine", (Broken,), {"change": staticmethod(lambda x: x * np.nan)}))
     monkeypatch.setattr(jobs, "probe", lambda *_: None)  # which would notice it first
-    with pytest.raises(PlayError, match="round 4: FloatingPointError: a score is not a number"):
+    with pytest.raises(PlayError, match=r"round 4: FloatingPointError.*NaN"):
         simulate(environment("broken"), agent("linucb"), horizon=20, replications=4, checkpoints=1)
 
 

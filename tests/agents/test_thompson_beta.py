@@ -35,6 +35,13 @@ def posed(name, size, sampler="thinned"):
 
 
 @functools.cache
+def drawn(name, sampler):
+    """The arm and the largest sample in each of 400,000 lanes."""
+    it = posed(name, 400_000, sampler)
+    return it.act(3), it._race.best
+
+
+@functools.cache
 def law(name):
     """Grid x; P(arm k is largest and its sample <= x), shape (K, x): the integral of pdf_k times the other cdfs."""
     a, b = (np.asarray(x, dtype=float)[:, None] for x in POSTERIORS[name])
@@ -52,10 +59,10 @@ def law(name):
 @pytest.mark.parametrize("sampler", ["thinned", "plain"])
 @pytest.mark.parametrize("name", POSTERIORS)
 def test_each_arm_is_played_as_often_as_its_sample_is_the_largest(name, sampler):
-    size = 400_000
+    action, _ = drawn(name, sampler)
+    size = action.size
     expected = law(name)[1][:, -1]
     assert expected.sum() == pytest.approx(1, abs=1e-6), "the quadrature is not fine enough"
-    action = posed(name, size, sampler).act(3)
     keep = expected * size > 10
     counts = np.append(np.bincount(action, minlength=len(expected))[keep], 0)
     counts[-1] = size - counts.sum()
@@ -69,11 +76,10 @@ def test_each_arm_is_played_as_often_as_its_sample_is_the_largest(name, sampler)
 
 @pytest.mark.parametrize("name", POSTERIORS)
 def test_the_largest_sample_has_its_law_given_the_arm(name):
-    it = posed(name, 400_000)
-    action = it.act(4)
+    action, largest = drawn(name, "thinned")
     edges, joint = law(name)
     for k in np.flatnonzero(joint[:, -1] > 2e-4):  # arms that never lead among them
-        sample = it._race.best[action == k]
+        sample = largest[action == k]
         uniform = np.interp(sample, edges, joint[k] / joint[k, -1])
         assert stats.kstest(uniform, "uniform").pvalue > 1e-4, f"arm {k}"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from statistics import fmean
 
 import numpy as np
 import pytest
@@ -69,10 +70,10 @@ def slow_ucb_lp(horizon: int, sigma: np.ndarray, cover: np.ndarray, gaps: bool):
                 while len(values[arm]) < n:
                     yield from take(arm)
         r = noise * math.sqrt(math.log(horizon * delta**2) / (2 * n))
-        top = max(np.mean(values[k]) for k in left)
-        left = [k for k in left if np.mean(values[k]) + r >= top - r]
+        top = max(fmean(values[k]) for k in left)
+        left = [k for k in left if fmean(values[k]) + r >= top - r]
     while True:
-        yield from take(max(left, key=lambda k: np.mean(values[k])))
+        yield from take(max(left, key=lambda k: fmean(values[k])))
 
 
 WORLDS = {
