@@ -52,6 +52,9 @@ def serve() -> None:
     """Start a head, say its address, and do what each line of the standard input says."""
     from ray.cluster_utils import Cluster
 
+    from bandits.scheduler.ray_backend import leave_out_api_server
+
+    leave_out_api_server()
     size = {"num_cpus": 1, "object_store_memory": 80 * 2**20, "node_ip_address": "127.0.0.1"}
     cluster = Cluster(initialize_head=True, head_node_args=size | {"include_dashboard": False})
     nodes = [cluster.head_node]

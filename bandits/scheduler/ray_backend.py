@@ -29,7 +29,7 @@ from .ray_address import NoRayHere, auto_address, need_ray, use_token, why_unrea
 from .tasks import Result, Task
 from .worker import execute_in_time
 
-__all__ = ["RayBackend"]
+__all__ = ["RayBackend", "leave_out_api_server"]
 
 _ENVIRONMENT = {
     "RAY_ENABLE_AUTO_CONNECT": "0",  # where a cluster has died, Ray would start another on this machine
@@ -191,6 +191,16 @@ def execute_on_node(task: Task, code: UserCode, version: str) -> Result | Backen
     return result
 
 
+def leave_out_api_server() -> None:
+    """Let a Ray that this process starts do without its API server, for which Ray has no setting.
+
+    Without the dashboard it only gathers usage statistics. Even where those are switched off, it asks the metadata
+    addresses of three clouds which one this is.
+    """
+    with suppress(ImportError, AttributeError):  # private names of Ray's, which may go
+        import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
+
+
 def _start(ray: Any, address: str | None, workers: int) -> None:
     quietly = {"log_to_driver": False, "logging_level": "ERROR"}
     try:
@@ -198,6 +208,7 @@ def _start(ray: Any, address: str | None, workers: int) -> None:
             use_token(address)
             ray.init(address=address, **quietly)
         else:
+            leave_out_api_server()
             size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
             ray.init(address="local", include_dashboard=False, **size, **quietly)
     except (ValueError, RuntimeError, OSError, ImportError) as error:

@@ -76,17 +76,21 @@ def test_ray_gives_the_same_bits(reference, tmp_path):
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "ray"
     assert_same_logs(reference, tmp_path / "run")
     assert heard.addresses == {"127.0.0.1"}
+    assert "gcs_server" in heard.programs
+    assert "dashboard.py" not in heard.programs, "it would ask the metadata addresses of clouds"
 
 
 class Listening(SilentProgress):
-    """Notes on which addresses our descendants listen, while there are any."""
+    """Notes which programs our descendants are, and on which addresses they listen."""
 
     def __init__(self) -> None:
         self.addresses: set[str] = set()
+        self.programs: set[str] = set()
 
     def advance(self, key, count, seconds):
         for process in psutil.Process().children(recursive=True):
             with suppress(psutil.Error):
+                self.programs |= {word.rpartition("/")[2] for word in process.cmdline()[:3]}
                 listening = [c for c in process.net_connections() if c.status == psutil.CONN_LISTEN]
                 self.addresses |= {c.laddr.ip.removeprefix("::ffff:") for c in listening}
 

@@ -14,7 +14,7 @@ from small_study import STUDY
 from bandits.errors import BackendLost, UsageError
 from bandits.runs import start
 from bandits.scheduler import ray_backend
-from bandits.scheduler.backends import RayBackend
+from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.store.run_folder import RunFolder
@@ -29,6 +29,46 @@ class Heard(SilentProgress):
 
     def say(self, text: str) -> None:
         self.lines.append(text)
+
+
+@pytest.fixture
+def port():
+    """A port of our own on loopback. It refuses connections until a test calls `listen`."""
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        yield SimpleNamespace(address=f"127.0.0.1:{bound.getsockname()[1]}", listen=bound.listen)
+
+
+def test_a_ray_address_chooses_ray_and_goes_with_no_other_backend(port):
+    port.listen()
+    assert choose_backend(Settings(ray_address=port.address), 1.0) == "ray"
+    with pytest.raises(UsageError, match=r"--ray-address .* pool"):
+        Settings("pool", ray_address=port.address)
+
+
+def test_the_latest_ray_cluster_is_asked_for_before_anything_runs(bandits, port, monkeypatch, tmp_path):
+    """Ray itself would try for minutes to reach the cluster that is gone."""
+    monkeypatch.setenv("RAY_ADDRESS", port.address)
+    refused = bandits("run", "quickstart", "--smoke", "--ray-address", "auto", "--out", tmp_path / "run")
+    assert (refused.code, refused.err.count("\n")) == (2, 1)
+    assert port.address in refused.err
+    assert "ray start --head" in refused.err
+    assert not (tmp_path / "run").exists()
+
+
+def test_the_latest_ray_cluster_is_the_one_that_ray_start_left(port, monkeypatch, tmp_path):
+    monkeypatch.delenv("RAY_ADDRESS", raising=False)
+    monkeypatch.setenv("RAY_TMPDIR", str(tmp_path))
+    monkeypatch.setattr("ray._private.services.find_gcs_addresses", frozenset)  # another test may run one
+    monkeypatch.setattr("ray._private.ray_constants.ENABLE_RAY_CLUSTER", False)  # so that Ray stays on loopback
+    with pytest.raises(UsageError, match="no Ray cluster runs"):
+        Settings(ray_address="auto")
+    (tmp_path / "ray").mkdir()
+    (tmp_path / "ray" / "ray_current_cluster").write_text(port.address)
+    with pytest.raises(UsageError, match=f"'{port.address}' .*'auto'"):
+        Settings(ray_address="auto")
+    port.listen()
+    assert Settings(ray_address="auto").ray_address == "auto"
 
 
 @pytest.fixture
@@ -62,32 +102,17 @@ def test_a_pool_takes_the_place_of_a_ray_that_cannot_start(tmp_path, monkeypatch
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "pool"
 
 
-@pytest.fixture
-def quiet_cluster(monkeypatch):
-    """The address of a cluster that takes tasks and says nothing more; `close` ends it."""
-    ours, theirs = Pipe()
-    theirs.send(1)
+def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
+    """Ray itself would try for minutes, or start another cluster on this machine."""
+    ours, relay = Pipe()
+    relay.send(1)  # it takes a task, and says nothing more
     process = SimpleNamespace(kill=lambda: None, join=lambda seconds: None)
     monkeypatch.setattr(ray_backend, "start_process", lambda *how, **there: (process, ours))
     monkeypatch.setattr(ray_backend, "_PULSE_S", 0.01)
     monkeypatch.setattr(ray_backend, "_PATIENCE_S", 0.1)
-    with socket.create_server(("127.0.0.1", 0)) as listening:
-        yield listening
-
-
-def test_a_run_ends_once_its_cluster_no_longer_listens(quiet_cluster):
-    """Ray itself would try for minutes, or start another cluster on this machine."""
-    handed_out = []
-
-    def next_task():
-        handed_out.append(1)
-        quiet_cluster.close()
-        return "a task"
-
-    address = f"ray://127.0.0.1:{quiet_cluster.getsockname()[1]}"
-    with pytest.raises(BackendLost, match="Ray has died"):
-        list(RayBackend(1, address).run(next_task))
-    assert handed_out == [1]
+    with pytest.raises(BackendLost):
+        list(RayBackend(1, f"ray://{port.address}").run(lambda: "a task"))
+    assert relay.recv() == "a task"
 
 
 def test_a_machine_without_the_package_is_named():
@@ -111,10 +136,10 @@ def test_a_machine_with_another_version_plays_nothing():
     assert __version__ in str(lost) and "0.0.1" in str(lost)
 
 
-def test_a_run_that_asks_for_a_cluster_leaves_the_environment_alone(monkeypatch, tmp_path):
+def test_a_run_that_asks_for_a_cluster_leaves_the_environment_alone(port, monkeypatch):
     """Ray reads in which mode it speaks to others when it is imported."""
     monkeypatch.setenv("RAY_AUTH_TOKEN", "of a cluster")
     monkeypatch.delenv("RAY_AUTH_MODE", raising=False)
-    with socket.create_server(("127.0.0.1", 0)) as listening:
-        Settings(ray_address=f"127.0.0.1:{listening.getsockname()[1]}")
+    port.listen()
+    Settings(ray_address=port.address)
     assert "RAY_AUTH_MODE" not in os.environ

@@ -6,7 +6,6 @@ import json
 import os
 import shlex
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -15,7 +14,6 @@ from itertools import pairwise
 import pytest
 
 from bandits import Experiment, agent, environment
-from bandits.errors import UsageError
 from bandits.runs import start
 from bandits.scheduler.agenda import MAX_ROWS, cut
 from bandits.scheduler.backends import choose_backend
@@ -56,48 +54,12 @@ def test_tasks_are_not_cut_finer_than_pays():
     assert [task.count for task in cut(JOB, 0, 50, estimate, target=2.0)] == [50]
 
 
-def test_auto_stays_here_for_seconds_takes_a_pool_for_more_and_ray_where_it_is_told_of_one():
+def test_auto_stays_here_for_seconds_and_takes_a_pool_for_more():
     two = Settings(workers=2)
     assert choose_backend(two, 1.0) == "serial"
     assert choose_backend(two, 60.0) == "pool"
     assert choose_backend(two, 1e6) == "pool"
     assert choose_backend(Settings(workers=1), 1e6) == "serial", "nobody to share with"
-    with socket.create_server(("127.0.0.1", 0)) as listening:
-        there = f"127.0.0.1:{listening.getsockname()[1]}"
-        assert choose_backend(Settings(ray_address=there), 1.0) == "ray"
-
-
-def test_a_ray_address_goes_with_ray_only():
-    with pytest.raises(UsageError, match=r"--ray-address .* pool"):
-        Settings("pool", ray_address="127.0.0.1:6379")
-
-
-def test_the_latest_ray_cluster_is_asked_for_before_anything_runs(bandits, monkeypatch, tmp_path):
-    """Ray itself would try for minutes to reach the cluster that is gone."""
-    monkeypatch.setenv("RAY_ADDRESS", "127.0.0.1:1")
-    start = time.monotonic()
-    answer = bandits("run", "quickstart", "--smoke", "--ray-address", "auto", "--out", tmp_path / "run")
-    assert time.monotonic() - start < 10
-    assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "'127.0.0.1:1'" in answer.err
-    assert "ray start --head" in answer.err
-    assert not (tmp_path / "run").exists()
-
-
-def test_the_latest_ray_cluster_is_the_one_that_ray_start_left(monkeypatch, tmp_path):
-    monkeypatch.delenv("RAY_ADDRESS", raising=False)
-    monkeypatch.setenv("RAY_TMPDIR", str(tmp_path))
-    monkeypatch.setattr("ray._private.services.find_gcs_addresses", frozenset)  # another test may run one
-    monkeypatch.setattr("ray._private.ray_constants.ENABLE_RAY_CLUSTER", False)  # so that Ray stays on loopback
-    with pytest.raises(UsageError, match="no Ray cluster runs"):
-        Settings(ray_address="auto")
-    (tmp_path / "ray").mkdir()
-    (tmp_path / "ray" / "ray_current_cluster").write_text("127.0.0.1:1")
-    with pytest.raises(UsageError, match=r"'127.0.0.1:1' .*'auto'"):
-        Settings(ray_address="auto")
-    with socket.create_server(("127.0.0.1", 0)) as listening:
-        (tmp_path / "ray" / "ray_current_cluster").write_text(f"127.0.0.1:{listening.getsockname()[1]}")
-        assert Settings(ray_address="auto").ray_address == "auto"
 
 
 def test_a_job_says_what_its_cost_is():
