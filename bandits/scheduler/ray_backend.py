@@ -1,7 +1,8 @@
 """Tasks on Ray: on this machine, or on a cluster whose nodes have bandits installed.
 
 A process of its own, the relay, connects to Ray, for Ray ends the process that uses it when it loses its server. Tasks
-and results go through a pipe.
+and results go through a pipe. Log rows travel beside their result, not pickled inside it: a node gets its next task
+only when Ray has stored them, and each copy of them before that is time in which it waits.
 """
 
 from __future__ import annotations
@@ -11,13 +12,14 @@ import re
 import signal
 import socket
 import sys
-import threading
 import time
 from collections.abc import Callable, Generator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
+from pickle import PickleBuffer
 from typing import Any
 
 from .. import __path__ as _homes
@@ -128,6 +130,8 @@ def _receive(connection: Any, address: str | None) -> Result | int | str:
             raise BackendLost(_DEAD)
     try:
         message: Result | int | str | Exception = connection.recv()
+        if isinstance(message, Result) and message.data is not None:
+            message = replace(message, data=connection.recv_bytes())
     except (EOFError, OSError) as error:
         raise BackendLost(_DEAD) from error
     if isinstance(message, Exception):
@@ -137,17 +141,24 @@ def _receive(connection: Any, address: str | None) -> Result | int | str:
 
 def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
     """Hand tasks to Ray, and results back: first of all how many tasks it can take at once."""
-    ray, lock, sender = import_module("ray"), threading.Lock(), ThreadPoolExecutor(1)
+    ray, sender = import_module("ray"), ThreadPoolExecutor(1)
 
-    def send(message: object) -> None:
-        with lock, suppress(OSError):  # the driver may be gone
+    def queue(function: Callable[..., None], *arguments: object) -> None:
+        """One thread writes to the pipe, and it is not the one with which Ray hands out tasks."""
+        with suppress(RuntimeError):  # the relay is ending
+            sender.submit(function, *arguments)
+
+    def send(message: object, rows: Any = None) -> None:
+        with suppress(OSError):  # the driver may be gone
             connection.send(message)
+            if rows is not None:
+                connection.send_bytes(rows)
 
     def send_result(task: Task, since: float, done: Any) -> None:
-        """Called in the thread with which Ray hands out tasks: a node would wait while the pipe takes the log."""
-        result = _result(ray, done, task, since)
-        with suppress(RuntimeError):  # the relay is ending
-            sender.submit(send, result)
+        if (error := done.exception()) is None:
+            send(*done.result())
+        else:
+            send(_failure(ray, error, task, since))
 
     os.chdir(next(iter(_homes[1:]), os.sep))  # Ray looks for modules in this folder, which may be a run from anybody
     try:
@@ -158,37 +169,43 @@ def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -
         own = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
         remote = partial(ray.remote, max_retries=0, runtime_env=own)
         in_kept_worker, in_new_worker = remote(max_calls=0)(execute_on_node), remote(max_calls=1)(execute_on_node)
-        shared_code, too_large = ray.put(code), set[float]()
+        shared_code = ray.put(code) if code else code  # it may be large, but to fetch it costs each task time
+        too_large = set[float]()
         resources, looked = ray.cluster_resources(), time.monotonic()
-        send(_capacity(resources, workers))
+        queue(send, _capacity(resources, workers))
         while True:
             task, since = connection.recv(), time.monotonic()
             if since - looked > _PULSE_S:  # a cluster may grow
                 resources, looked = ray.cluster_resources(), since
-                send(_capacity(resources, workers))
+                queue(send, _capacity(resources, workers))
             gpus, has = task.job.gpus, resources.get("GPU", 0.0)
             if gpus > has and gpus not in too_large:
                 too_large.add(gpus)
-                send(_too_few_gpus(task, address is not None))
+                queue(send, _too_few_gpus(task, address is not None))
             # Ray may give a worker another GPU, and CUDA stays on its first
             function = in_kept_worker if gpus == 0 or has == 1 else in_new_worker
             reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(task, shared_code, __version__)
-            reference.future().add_done_callback(partial(send_result, task, since))
+            reference.future().add_done_callback(partial(queue, send_result, task, since))
     except UsageError as error:
-        send(error)
+        queue(send, error)
     except (EOFError, OSError):  # the driver has what it wanted, or is gone
         pass
     finally:
+        sender.shutdown()  # it may still read rows in the memory of Ray
         ray.shutdown()
 
 
-def execute_on_node(task: Task, code: UserCode, version: str) -> Result | BackendLost:
-    """Run a task on a machine of the cluster, if it has the version of the driver: another may play differently."""
+def execute_on_node(task: Task, code: UserCode, version: str) -> tuple[Result | BackendLost, PickleBuffer | None]:
+    """Run a task on a machine of the cluster, if it has the version of the driver: another may play differently.
+
+    Returns:
+        The result without its log rows, and these if it has any.
+    """
     if version != __version__:
         here = f"{socket.gethostname()} has bandits {__version__}"
-        return BackendLost(f"{here}, the machine that started the run {version}: install the same on both")
+        return BackendLost(f"{here}, the machine that started the run {version}: install the same on both"), None
     result: Result = execute_in_time(task, code)
-    return result
+    return (result, None) if result.data is None else (replace(result, data=b""), PickleBuffer(result.data))
 
 
 def leave_out_api_server() -> None:
@@ -236,21 +253,16 @@ def _too_few_gpus(task: Task, may_grow: bool) -> str:
     return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
 
 
-def _result(ray: Any, done: Any, task: Task, since: float) -> Result | BackendLost:
-    """The result of a task that Ray has done with, one way or another."""
-    try:
-        result: Result | BackendLost = done.result()
-    except (ray.exceptions.LocalRayletDiedError, ConnectionError):
+def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result | BackendLost:
+    """What it means that Ray has an error in place of the result of a task."""
+    if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
         return BackendLost(_DEAD)
-    except Exception as error:
-        died, lines = not isinstance(error, ray.exceptions.RayTaskError), str(error).splitlines()
-        reason = f"Ray: {lines[0] if died else lines[-1]}"  # the latter ends with the error, as tracebacks do
-        if "No module named 'bandits" in reason:
-            where = re.search(r"ip=([^),]+)", lines[0])
-            return BackendLost(f"{where[1] if where else 'a machine'} lacks this version of bandits: install it there")
-        if task.limit is not None and time.monotonic() - since >= task.limit:
-            reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
-            died = False  # another try would take as long
-        cause = reason if died else f"{task.what}: {reason}"
-        return Result(task, None, cause=cause, details=str(error), died=died)
-    return result
+    died, lines = not isinstance(error, ray.exceptions.RayTaskError), str(error).splitlines()
+    reason = f"Ray: {lines[0] if died else lines[-1]}"  # the latter ends with the error, as tracebacks do
+    if "No module named 'bandits" in reason:
+        where = re.search(r"ip=([^),]+)", lines[0])
+        return BackendLost(f"{where[1] if where else 'a machine'} lacks this version of bandits: install it there")
+    if task.limit is not None and time.monotonic() - since >= task.limit:
+        reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
+        died = False  # another try would take as long
+    return Result(task, None, cause=reason if died else f"{task.what}: {reason}", details=str(error), died=died)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import socket
-from concurrent.futures import Future
 from multiprocessing import Pipe
 from types import SimpleNamespace
 
@@ -122,16 +121,14 @@ def test_a_machine_without_the_package_is_named():
 ray.exceptions.RaySystemError: System error: No module named 'bandits.scheduler'
 ModuleNotFoundError: No module named 'bandits.scheduler'"""
     ray = SimpleNamespace(exceptions=SimpleNamespace(RayTaskError=RuntimeError, LocalRayletDiedError=KeyError))
-    done = Future()
-    done.set_exception(RuntimeError(message))
-    lost = ray_backend._result(ray, done, SimpleNamespace(limit=None, what="replications 0-9"), 0.0)
+    lost = ray_backend._failure(ray, RuntimeError(message), SimpleNamespace(limit=None, what="replications 0-9"), 0.0)
     assert isinstance(lost, BackendLost)
     assert str(lost).startswith("10.0.0.3 lacks")
 
 
 def test_a_machine_with_another_version_plays_nothing():
     """It may play differently, and nobody would see it."""
-    lost = ray_backend.execute_on_node("a task", ray_backend.NOTHING, "0.0.1")
+    lost, _ = ray_backend.execute_on_node("a task", ray_backend.NOTHING, "0.0.1")
     assert isinstance(lost, BackendLost)
     assert __version__ in str(lost) and "0.0.1" in str(lost)
 
