@@ -2,6 +2,7 @@
 
 Cells with the same key are one cell, and so are cells that differ in nothing but the seed: their replications are
 independent draws of the same thing. Whatever else would have the same label gets one that tells it apart.
+`bandits merge` writes the same cells into one folder.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from typing import Any
 
 import numpy as np
 
-from .cells import CellFacts, Source, by_environment
+from .cells import CellFacts, Source
 from .grouping import grouped
 
-__all__ = ["as_one_run", "facts_together"]
+__all__ = ["as_one_run", "facts_together", "joined", "plugin_hashes", "union"]
 
 
 def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellFacts]:
@@ -28,17 +29,31 @@ def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]]
         cells: Cells of all runs.
         runs: What run.json holds, by run folder; without it, seeds are not pooled.
     """
+    setups = {run: _setup(facts) for run, facts in (runs or {}).items()}
+
+    def setup(facts: CellFacts) -> str:
+        """Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data."""
+        return facts.cell if facts.regret_unknown else setups.get(facts.run, facts.run)
+
+    labelled = _with_environment_labels(joined(cells, setup))
+    alike = grouped(labelled, lambda facts: (facts.environment, facts.agent))
+    return [_with_agent_label(facts, alike[facts.environment, facts.agent]) for facts in labelled]
+
+
+def joined(cells: Iterable[CellFacts], setup: Callable[[CellFacts], str] = lambda facts: "") -> list[CellFacts]:
+    """Cells of several runs, each once, and those that differ only in their seed as one; it has the first one's key.
+
+    Args:
+        cells: Cells of all runs.
+        setup: Tells cells apart whose seeds must not be pooled.
+    """
     once: dict[str, CellFacts] = {}
     for facts in cells:
         first = once.setdefault(facts.cell, facts)
         once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
-    setups = {run: _setup(facts) for run, facts in (runs or {}).items()}
-    labelled: dict[str, CellFacts] = {}
-    for group in by_environment(_with_environment_labels(list(once.values()))).values():
-        pooled = _over_seeds(group, setups)
-        alike = grouped(pooled, lambda facts: facts.agent)
-        labelled |= {facts.cell: _with_agent_label(facts, alike[facts.agent]) for facts in pooled}
-    return [labelled[key] for key in once if key in labelled]
+    environments = grouped(once.values(), lambda facts: facts.environment_identity).values()
+    pooled = {facts.cell: facts for group in environments for facts in _over_seeds(group, setup)}
+    return [pooled[key] for key in once if key in pooled]
 
 
 def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
@@ -49,38 +64,45 @@ def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict
         finished: Whether they have all replications between them.
     """
     seeds = dict.fromkeys(str(facts["experiment"]["seed"]) for facts in runs)
-    left_out = {json.dumps(pair): pair for facts in runs for pair in facts["left_out"]}
     return dict(runs[0]) | {
         "experiment": runs[0]["experiment"] | {"seed": ", ".join(seeds)},
         "status": "complete" if finished else "incomplete",
         "wall_s": sum(facts.get("wall_s") or 0.0 for facts in runs),
-        "failures": [failure for facts in runs for failure in facts["failures"]],
-        "left_out": list(left_out.values()),
+        "failures": union(facts["failures"] for facts in runs),
+        "left_out": union(facts["left_out"] for facts in runs),
     }
+
+
+def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
+    """The items of lists of plain data, each once, in their order."""
+    return list({repr(item): item for items in lists for item in items}.values())
+
+
+def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
+    """Hashes of the plug-ins that a run began with, and of what they import."""
+    return {str(file.get("sha256")) for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))}
 
 
 def _setup(run: Mapping[str, Any]) -> str:
     """What else than cells.parquet decides what a cell is: options of the run, and the code that played."""
     experiment = run["experiment"]
-    files = [file.get("sha256") for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))]
     options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
-    return json.dumps([options, run["versions"].get("bandits"), files])
+    return json.dumps([options, run["versions"].get("bandits"), sorted(plugin_hashes(run))])
 
 
-def _over_seeds(cells: Sequence[CellFacts], setups: Mapping[str, str]) -> list[CellFacts]:
+def _over_seeds(cells: Sequence[CellFacts], setup: Callable[[CellFacts], str]) -> list[CellFacts]:
     """Cells of one environment, those that differ only in their seed as one.
 
     Replications are numbered on from seed to seed, in all cells alike, so equal numbers still mean equal noise.
-    Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data.
     """
 
     def identity(facts: CellFacts) -> Any:
         agent = facts.agent_name, json.dumps(facts.agent_parameters, sort_keys=True)
-        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setups.get(facts.run, facts.run)
+        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
 
     groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]
     merged = any("+" in facts.seed for facts in cells)  # it may hold the seed of another run
-    if merged or cells[0].regret_unknown or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
+    if merged or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
         return list(cells)
     by_seed = grouped(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
     sizes = [max(facts.replications for facts in group) for group in by_seed.values()]

@@ -6,7 +6,8 @@ import pandas as pd
 import pytest
 import snippets
 
-from bandits import Experiment, agent, environment, load
+from bandits import Experiment, agent, environment, load, register_environment
+from bandits.environments import Bernoulli
 from bandits.errors import RunFolderError, UsageError
 from bandits.runs import reopen, resume, start, verify
 from bandits.runs.merge import merge
@@ -112,6 +113,29 @@ def test_seeds_are_pooled_only_if_nothing_is_missing(tmp_path):
     with pytest.raises(RunFolderError, match=r"thompson_beta on .* seed 5"):
         merge([whole, one_agent], tmp_path / "out")
     assert not (tmp_path / "out").exists()
+
+
+def test_seeds_with_different_instances_have_no_bound_together(tmp_path):
+    @register_environment("of_the_seed")
+    class OfTheSeed(Bernoulli):
+        def __init__(self, streams):
+            super().__init__(streams, means=[0.9, streams.seed / 10])
+
+    study = STUDY.replace(environments=[environment("of_the_seed"), *STUDY.environments], agents=[agent("ucb1")])
+    parts = [played(tmp_path / str(seed), study=study.replace(seed=seed)) for seed in (1, 8)]
+    merged = merge(parts, tmp_path / "whole")
+    for log, has_bound in ((load(parts[0]), True), (load(parts), False), (load(merged.place), False)):
+        assert log.summary()["bound"].notna().tolist() == [has_bound, True]
+
+
+def test_replays_of_a_log_are_not_pooled(tmp_path):
+    """Their intervals come from halves of the log, which the seed chooses."""
+    (tmp_path / "log.csv").write_text("action,reward\n" + "a,0\nb,1\n" * 200)
+    replay = environment("logged", data=str(tmp_path / "log.csv"), propensity="equal")
+    study = STUDY.replace(environments=[replay], agents=[agent("uniform")])
+    parts = [played(tmp_path / str(seed), study=study.replace(seed=seed)) for seed in (1, 2)]
+    with pytest.raises(RunFolderError, match="cannot be pooled"):
+        merge(parts, tmp_path / "whole")
 
 
 def test_an_agent_of_a_plug_in_joins_those_of_the_package(bandits, plugin):
