@@ -11,6 +11,10 @@ import sys
 
 import pytest
 
+from bandits import load
+
+pytestmark = pytest.mark.skipif(not shutil.which("minio"), reason="needs minio")
+
 SMALL = ("quickstart", "--smoke", "--only", "ucb1", "--only", "moss", "--quiet")
 
 
@@ -24,6 +28,7 @@ def store(tmp_path):
         "AWS_ENDPOINT_URL": f"http://{address}",
         "AWS_ACCESS_KEY_ID": "tester",
         "AWS_SECRET_ACCESS_KEY": "not a secret",
+        "AWS_REGION": "us-east-1",
         "AWS_EC2_METADATA_DISABLED": "true",
         "MINIO_ROOT_USER": "tester",
         "MINIO_ROOT_PASSWORD": "not a secret",
@@ -31,8 +36,8 @@ def store(tmp_path):
         "MINIO_BROWSER": "off",
     }
 
-    def call(*arguments: str) -> str:
-        command = [sys.executable, "-m", "bandits", *arguments]
+    def call(*arguments: str, program: tuple[str, ...] = ("-m", "bandits")) -> str:
+        command = [sys.executable, *program, *arguments]
         done = subprocess.run(command, env=environment, cwd=tmp_path, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
@@ -46,7 +51,6 @@ def store(tmp_path):
             server.kill()
 
 
-@pytest.mark.skipif(not shutil.which("minio"), reason="needs minio")
 def test_a_run_is_written_merged_resumed_and_verified_in_a_store(store, bandits):
     store("run", *SMALL, "--part", "1/2", "--out", "s3://logs/part")
     store("merge", "s3://logs/part", "--out", "s3://logs/whole")
@@ -56,3 +60,29 @@ def test_a_run_is_written_merged_resumed_and_verified_in_a_store(store, bandits)
     assert bandits("run", *SMALL, "--out", "here").code == 0
     there, here = json.loads(store("compare", "s3://logs/whole", "--json")), bandits("compare", "here", "--json").json
     assert there["pairs"] == here["pairs"]
+
+
+OUTLINES = """
+import json, sys
+from bandits import load
+from bandits.store.run_folder import RunFolder
+
+RunFolder.read_part = None  # so that only outlines can be read
+log = load(sys.argv[1])
+curve = log.curve(log.cells[0])
+print(json.dumps([log.summary()["regret"].tolist(), curve.mean.tolist(), curve.sd.tolist()]))
+"""
+
+
+def test_outlines_of_a_large_log_are_read_in_a_store(store, bandits):
+    """Each file has 500 replications of 200 rounds: enough for an outline."""
+    large = ("quickstart", "--only", "uniform", "--horizon", "200", "--every", "1", "--replications", "500", "--quiet")
+    store("run", *large, "--backend", "serial", "--out", "s3://logs/large")
+    regrets, mean, sd = json.loads(store("s3://logs/large", program=("-c", OUTLINES)))
+    assert bandits("run", *large, "--out", "here").code == 0
+    here = load("here")
+    values = [here.values(cell)[1] for cell in here.cells]
+    assert regrets == pytest.approx([regret[:, -1].mean() for regret in values], rel=1e-12)
+    assert mean == pytest.approx(values[0].mean(axis=0), rel=1e-12)
+    assert sd == pytest.approx(values[0].std(axis=0, ddof=1), rel=1e-12)
+    store("verify", "s3://logs/large")
