@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import os
 import platform
 import sys
 from collections.abc import Sequence
 from importlib import import_module, metadata
 from typing import Any
 
+from ..scheduler.settings import Settings
 from ..text.tables import print_table
 
 __all__ = ["check", "examine", "package", "print_checks"]
@@ -49,8 +49,7 @@ def package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
 
 
 def _cores() -> dict[str, Any]:
-    usable = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    return check("cores", f"{usable} usable, {platform.machine()}", True)
+    return check("cores", f"{Settings().worker_count} usable, {platform.machine()}", True)
 
 
 def _kernels() -> dict[str, Any]:

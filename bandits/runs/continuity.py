@@ -67,12 +67,7 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
 
 
 def changed(
-    folder: RunFolder,
-    facts: Mapping[str, Any],
-    jobs: Mapping[str, Job],
-    cells: Sequence[AnyCell],
-    progress: Progress,
-    apart: Apart,
+    folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], progress: Progress, apart: Apart
 ) -> dict[str, tuple[str, str]]:
     """Play finished replications of half-finished cells again; like `Continued.others`, those that come out otherwise.
 
@@ -82,12 +77,12 @@ def changed(
     Raises:
         DamagedPart: A part that is needed to tell is damaged.
     """
-    parts = {cell.key: folder.parts(cell.key) for cell in cells}
-    begun = [cell for cell in cells if parts[cell.key] and missing_ranges(cell.replications, parts[cell.key])]
+    parts = {job.key: folder.parts(job.key) for job in jobs}
+    begun = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
     if plays_on(facts):
-        first = {label: cell for cell in reversed(begun) for label in _user_parts(cell)}
-        some = {cell.key: cell for cell in first.values()}
-        if all(_plays_alike(folder, jobs[key], parts[key][-1:], apart, beside=1) for key in some):
+        first = {label: job for job in reversed(begun) for label in _user_parts(job.cell)}
+        some = {job.key: job for job in first.values()}
+        if all(_plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in some.items()):
             return {}
     if begun:
         progress.say("playing some finished replications again, to see whether the code is still the same")
@@ -96,11 +91,7 @@ def changed(
         "it no longer plays as in its finished replications, for its code, or a file that it reads, has changed since "
         f"{folder.place} was written: {remedy}start a new run"
     )
-    return {
-        cell.key: (cell.label, why)
-        for cell in begun
-        if not _plays_alike(folder, jobs[cell.key], parts[cell.key], apart)
-    }
+    return {job.key: (job.label, why) for job in begun if not _plays_alike(folder, job, parts[job.key], apart)}
 
 
 def _user_parts(cell: AnyCell) -> list[str]:

@@ -10,6 +10,7 @@ from statistics import fmean
 from typing import Any
 
 from ..errors import UsageError
+from ..results.grouping import grouped
 from ..scheduler.agenda import TASK_SECONDS, cut
 from ..scheduler.apart import Apart
 from ..scheduler.backends import choose_backend
@@ -70,7 +71,7 @@ def predict(
     with Apart(settings.task_timeout, progress) as apart:
         cells: Sequence[Any] = planned(experiment, apart).cells
         jobs = experiment.jobs(cells, settings, batch)
-        groups = _groups(cells)
+        groups = grouped(range(len(cells)), lambda i: (cells[i].agent.name, cells[i].environment.name))
         chosen = _some(groups, len(cells))
         patience = min(1.0, PATIENCE_S / len(chosen))
         estimates = dict[int, Estimate]()
@@ -81,24 +82,15 @@ def predict(
     for group in groups.values():
         usual = _mean([estimates[i] for i in group if i in estimates])
         for i in group:
-            estimate = estimates.get(i, usual)
-            first, end = settings.replications_of(jobs[i].replications, jobs[i].block)
-            replications += end - first
-            seconds += CELL_S + estimate.once + (end - first) * estimate.seconds
-            size += round((end - first) * estimate.size)
-            tasks += sum(1 for _ in cut(jobs[i], first, end - first, estimate, TASK_SECONDS))
+            estimate, share = estimates.get(i, usual), settings.share_of(cells[i])
+            replications += len(share)
+            seconds += CELL_S + estimate.once + len(share) * estimate.seconds
+            size += round(len(share) * estimate.size)
+            tasks += sum(1 for _ in cut(jobs[i], share.start, len(share), estimate, TASK_SECONDS))
     serial = choose_backend(settings, seconds) == "serial"
     workers = 1 if serial else settings.worker_count
     wall = seconds if serial else START_S + seconds / workers
     return Costs(len(cells), len(estimates), replications, seconds, wall, workers, tasks, size)
-
-
-def _groups(cells: Sequence[Cell]) -> dict[tuple[str, str], list[int]]:
-    """Indices of the cells, by the names of agent and environment."""
-    groups: dict[tuple[str, str], list[int]] = {}
-    for i, cell in enumerate(cells):
-        groups.setdefault((cell.agent.name, cell.environment.name), []).append(i)
-    return groups
 
 
 def _some(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
@@ -113,7 +105,7 @@ def _mean(estimates: Sequence[Estimate]) -> Estimate:
     return replace(estimates[0], seconds=seconds, once=once, size=size)
 
 
-def check_room(cells: Sequence[Any], settings: Settings, out: str | Path | None) -> None:
+def check_room(cells: Sequence[object], settings: Settings, out: str | Path | None) -> None:
     """Refuse a run whose log would need twice the room that there is on this machine's disk.
 
     Raises:
@@ -121,11 +113,8 @@ def check_room(cells: Sequence[Any], settings: Settings, out: str | Path | None)
     """
     if "://" in str(out):
         return
-    rows = 0
-    for cell in cells:
-        if (rounds := getattr(cell, "checkpoints", None)) is not None:  # neural runs log little
-            first, end = settings.replications_of(cell.replications, cell.block)
-            rows += (end - first) // cell.block * len(rounds)
+    played = [cell for cell in cells if isinstance(cell, Cell)]  # neural runs log little
+    rows = sum(len(settings.share_of(cell)) // cell.block * len(cell.checkpoints) for cell in played)
     path = Path(out or "results").absolute()
     nearest = next((folder for folder in (path, *path.parents) if folder.is_dir()), None)
     if nearest is None or rows * ROW_BYTES < 2 * (free := shutil.disk_usage(nearest).free):

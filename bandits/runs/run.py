@@ -1,6 +1,6 @@
 """A run from declaration to folder: start it, continue it.
 
-Both leave a run folder whose status is "complete", "failed" (some cells), or "interrupted".
+Both leave a run folder whose status is "complete", "part" (of an array), "failed" (some cells), or "interrupted".
 """
 
 from __future__ import annotations
@@ -11,14 +11,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from ..errors import BanditsError, RunFolderError, StoreError
 from ..scheduler.apart import Apart
 from ..scheduler.declaration import Declaration
-from ..scheduler.jobs import AnyCell, Job
+from ..scheduler.jobs import AnyCell
 from ..scheduler.processes import held_back, stop_workers_here, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
 from ..scheduler.run_jobs import Failure, Outcome, run_jobs, total_timing
@@ -29,7 +28,7 @@ from ..store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_o
 from ..version import __version__
 from .continuity import changed, continued, lacking
 from .costs import check_room
-from .declarations import jobs_of, planned, reopen
+from .declarations import planned, reopen
 from .provenance import code_states, commit, machine, plugin_facts, versions
 
 __all__ = ["Run", "extend", "resume", "start"]
@@ -102,7 +101,7 @@ def start(
         progress.say(line)
     folder = RunFolder.create(out, experiment.name, facts, plan.table)
     with folder.locked():
-        run = _run(folder, facts, experiment, plan.cells, settings, progress, batch)
+        run = _Writer(folder, facts, experiment, settings, progress, batch).play(plan.cells)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -147,7 +146,7 @@ def resume(
     if part := settings.part or facts.get("part"):
         facts["part"], settings = list(part), replace(settings, part=tuple(part))
     with Apart(settings.task_timeout, progress) as apart:
-        run = _resume(folder, facts, experiment, settings, progress, batch, apart)
+        run = _Writer(folder, facts, experiment, settings, progress, batch).resume(apart)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -169,132 +168,119 @@ def extend(
     some: Any = [cell for cell in run.cells if cell.key in replications]
     more = [replace(cell, replications=replications[cell.key]) for cell in some]
     with folder.locked():
-        longer = _run(folder, facts, experiment, more, settings, progress, batch, run.failures, run.wall_s)
+        longer = _Writer(folder, facts, experiment, settings, progress, batch).play(more, run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
     return replace(longer, cells=run.cells, waiting=run.waiting)
 
 
-def _resume(
-    folder: RunFolder,
-    facts: dict[str, Any],
-    experiment: Declaration,
-    settings: Settings,
-    progress: Progress,
-    batch: int | None,
-    apart: Apart,
-) -> Run:
-    plan = planned(experiment, apart, lenient=True)
-    cells, others, table, described = continued(folder, facts, plan)
-    stuck = lacking(folder, others, experiment.replications)
-    unfit = [(part, why) for cell in cells for part, why in folder.unfit(cell.key)]
-    lacks = partial(_lacks, folder, settings)
-    finished = described and facts["status"] == _final_status(facts)
-    if finished and not (stuck or unfit or any(map(lacks, cells))):
-        if not alike(facts, folder.facts()):  # but the declaration has changed
-            with folder.locked():
-                folder.write_cells(table)
+@dataclass(frozen=True)
+class _Writer:
+    """Plays what a run folder lacks, and keeps its run.json true: ``facts`` is what that is to say."""
+
+    folder: RunFolder
+    facts: dict[str, Any]
+    experiment: Declaration
+    settings: Settings
+    progress: Progress
+    batch: int | None
+
+    def resume(self, apart: Apart) -> Run:
+        """Find the cells that can go on, set damaged parts aside, and play. A finished run is not even locked."""
+        folder, facts, replications = self.folder, self.facts, self.experiment.replications
+        cells, others, table, described = continued(folder, facts, planned(self.experiment, apart, lenient=True))
+        stuck = lacking(folder, others, replications)
+        unfit = [(part, why) for cell in cells for part, why in folder.unfit(cell.key)]
+        finished = described and facts["status"] == self._final_status
+        if finished and not (stuck or unfit or any(map(self._lacks, cells))):
+            if not alike(facts, folder.facts()):  # but the declaration has changed
+                with folder.locked():
+                    folder.write_cells(table)
+                    folder.write_facts(facts)
+            return Run(folder.place, cells, [], False, 0.0)
+        with folder.locked():
+            for part, why in unfit:
+                self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
+            jobs = self.experiment.jobs(cells, self.settings, None)
+            stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart), replications)
+            apart.end()
+            cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
+            if stuck and not any(map(self._lacks, cells)):
+                raise RunFolderError(f"{folder.place} cannot go on: {stuck[0]}")
+            if not stuck and all(map(self._lacks, cells)):  # each was looked at: they are what the code of today plays
+                facts["code"] = []
+            facts["code"] = code_states(facts)
+            call = {"at": _utc(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
+            facts.setdefault("resumed", []).append(call)
+            folder.write_facts(facts | {"status": "running"})
+            folder.write_cells(table)
+            return self.play(cells, stuck)
+
+    def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
+        """Play what the cells lack, and say in run.json how it ended. The folder must be locked."""
+        folder, facts, begun = self.folder, self.facts, time.monotonic() - spent_s
+        facts.update(status="running", failures=[])
+        before, written_at = facts["timing"], begun
+
+        def write_timing(outcome: Outcome, *, now: bool = False) -> None:
+            """Keep the timing in run.json fresh, but not for every small part."""
+            nonlocal written_at
+            if now or time.monotonic() - written_at > 5.0:
+                facts["timing"] = total_timing([*before.items(), *outcome.timing.items()])
                 folder.write_facts(facts)
-        return Run(folder.place, cells, [], False, 0.0)
-    with folder.locked():
-        for part, why in unfit:
-            progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
-        jobs = jobs_of(experiment, cells, settings)
-        stuck += lacking(folder, changed(folder, facts, jobs, cells, progress, apart), experiment.replications)
-        apart.end()
-        cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
-        if stuck and not any(map(lacks, cells)):
-            raise RunFolderError(f"{folder.place} cannot go on: {stuck[0]}")
-        if not stuck and all(map(lacks, cells)):  # each was looked at: they are what the code of today plays
-            facts["code"] = []
-        facts["code"] = code_states(facts)
-        call = {"at": _utc(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
-        facts.setdefault("resumed", []).append(call)
-        folder.write_facts(facts | {"status": "running"})
-        folder.write_cells(table)
-        return _run(folder, facts, experiment, cells, settings, progress, batch, stuck)
+                written_at = time.monotonic()
 
+        outcome = Outcome()
+        with terminate_as_interrupt():
+            try:
+                jobs = self.experiment.jobs(cells, self.settings, self.batch)
+                outcome = run_jobs(jobs, folder, self.settings, self.progress, write_timing)
+                if not outcome.interrupted:
+                    self._check_all_there(cells, outcome)
+            except KeyboardInterrupt:  # before the first task, or after the last one
+                outcome.interrupted = True
+            except BaseException:
+                with suppress(BanditsError):
+                    folder.write_facts(facts | {"status": "failed"})
+                raise
+            finally:
+                self.progress.close()
+            outcome.failures[:0] = failed_before
+            with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
+                self._note_the_end(outcome, begun)
+                write_timing(outcome, now=True)
+        return Run(folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting)
 
-def _run(
-    folder: RunFolder,
-    facts: dict[str, Any],
-    experiment: Declaration,
-    cells: Sequence[AnyCell],
-    settings: Settings,
-    progress: Progress,
-    batch: int | None,
-    earlier_failures: Sequence[Failure] = (),
-    earlier_wall_s: float = 0.0,
-) -> Run:
-    """Play what the cells lack, and say in run.json how it ended."""
-    begun = time.monotonic() - earlier_wall_s
-    facts.update(status="running", failures=[])
-    before, written_at = facts["timing"], begun
+    def _note_the_end(self, outcome: Outcome, begun: float) -> None:
+        self.facts.update(
+            status="interrupted" if outcome.interrupted else "failed" if outcome.failures else self._final_status,
+            failures=[asdict(failure) for failure in outcome.failures],
+            backend=outcome.backend,
+            code=code_states(self.facts),  # a worker that began late plays what somebody has edited meanwhile
+        )
+        for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
+            if new:
+                self.facts[name] = list(dict.fromkeys([*self.facts.get(name, ()), *new]))
+        self.facts.update(finished=_utc(), wall_s=time.monotonic() - begun, workers=self.settings.worker_count)
 
-    def write_timing(outcome: Outcome, *, now: bool = False) -> None:
-        """Keep the timing in run.json fresh, but not for every small part."""
-        nonlocal written_at
-        if now or time.monotonic() - written_at > 5.0:
-            facts["timing"] = total_timing([*before.items(), *outcome.timing.items()])
-            folder.write_facts(facts)
-            written_at = time.monotonic()
+    @property
+    def _final_status(self) -> str:
+        """The status of the run once it lacks nothing."""
+        return "part" if "part" in self.facts else "complete"
 
-    outcome = Outcome()
-    with terminate_as_interrupt():
-        try:
-            jobs = experiment.jobs(cells, settings, batch)
-            outcome = run_jobs(jobs, folder, settings, progress, write_timing)
-            if not outcome.interrupted:
-                _check_all_there(folder, jobs, settings, outcome)
-        except KeyboardInterrupt:  # before the first task, or after the last one
-            outcome.interrupted = True
-        except BaseException:
-            with suppress(BanditsError):
-                folder.write_facts(facts | {"status": "failed"})
-            raise
-        finally:
-            progress.close()
-        outcome.failures[:0] = earlier_failures
-        with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
-            facts |= _facts_at_end(facts, outcome)
-            facts.update(finished=_utc(), wall_s=time.monotonic() - begun, workers=settings.worker_count)
-            write_timing(outcome, now=True)
-    return Run(folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting)
+    def _check_all_there(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
+        """A run is complete by what lies on the disk, not by what was written to it."""
+        undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
+        for cell in cells:
+            if cell.key not in undone and self._lacks(cell):
+                raise StoreError(
+                    f"finished replications of {cell.label} were removed while the run went on: 'bandits resume "
+                    f"{self.folder.place}' plays them again"
+                )
 
-
-def _facts_at_end(facts: Mapping[str, Any], outcome: Outcome) -> dict[str, Any]:
-    """What run.json says of a call that has ended."""
-    ended: dict[str, Any] = {
-        "status": "interrupted" if outcome.interrupted else "failed" if outcome.failures else _final_status(facts),
-        "failures": [asdict(failure) for failure in outcome.failures],
-        "backend": outcome.backend,
-        "code": code_states(facts),  # a worker that began late plays what somebody has edited meanwhile
-    }
-    for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
-        if new:
-            ended[name] = list(dict.fromkeys([*facts.get(name, ()), *new]))
-    return ended
-
-
-def _final_status(facts: Mapping[str, Any]) -> str:
-    """The status of a run that lacks nothing."""
-    return "part" if "part" in facts else "complete"
-
-
-def _check_all_there(folder: RunFolder, jobs: Sequence[Job], settings: Settings, outcome: Outcome) -> None:
-    """A run is complete by what lies on the disk, not by what was written to it."""
-    undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
-    for job in jobs:
-        if job.key not in undone and _lacks(folder, settings, job.cell):
-            raise StoreError(
-                f"finished replications of {job.label} were removed while the run went on: 'bandits resume "
-                f"{folder.place}' plays them again"
-            )
-
-
-def _lacks(folder: RunFolder, settings: Settings, cell: AnyCell) -> bool:
-    """Whether replications of a cell are missing that a run with these settings plays."""
-    first, end = settings.replications_of(cell.replications, getattr(cell, "block", 1))
-    return bool(missing_ranges(end, folder.unopened_parts(cell.key), first))
+    def _lacks(self, cell: AnyCell) -> bool:
+        """Whether replications of a cell are missing that this run plays."""
+        share = self.settings.share_of(cell)
+        return bool(missing_ranges(share.stop, self.folder.unopened_parts(cell.key), share.start))
 
 
 def _utc() -> str:

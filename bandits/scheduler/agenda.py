@@ -12,7 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
-from itertools import islice
+from itertools import chain, islice, pairwise
 
 from .jobs import Estimate, Job
 from .tasks import Result, Task
@@ -33,7 +33,7 @@ class _Backlog:
     """What is left of a job.
 
     Attributes:
-        job: The job.
+        job: Whose replications these are.
         ranges: Replications that were not handed out yet.
         estimate: What they cost; None until that was measured.
         running: How many of its tasks were handed out and are not done.
@@ -231,26 +231,17 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
     Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do
     they cut into what ``estimate.grain`` keeps together.
     """
+    stop, in_time, in_memory = first + count, int(target / estimate.seconds), MAX_ROWS // max(estimate.rows, 1)
     if estimate.grain > 1:
-        yield from _cut_between_grains(job, first, count, estimate, target)
-        return
-    most = max(1, min(MAX_ROWS // max(estimate.rows, 1), count))
-    size = min(max(1, int(target / estimate.seconds), estimate.least), most)
-    if size > estimate.chunk:
-        size -= size % estimate.chunk
-    pieces = -(-count // size)
-    while pieces > 1 and count // pieces < estimate.least and -(-count // (pieces - 1)) <= most:
-        pieces -= 1
-    for i in range(pieces):  # even pieces, so that none is a small remainder
-        start, stop = first + i * count // pieces, first + (i + 1) * count // pieces
-        yield Task(job, start, stop - start)
-
-
-def _cut_between_grains(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:
-    grain, stop = estimate.grain, first + count
-    most = min(target / estimate.seconds, MAX_ROWS / max(estimate.rows, 1))
-    grains = max(1, int(most / grain))
-    while first < stop:
-        following = min(stop, (first // grain + grains) * grain)
-        yield Task(job, first, following - first)
-        first = following
+        step = estimate.grain * max(1, min(in_time, in_memory) // estimate.grain)
+        cuts: Iterable[int] = range(first - first % estimate.grain + step, stop, step)
+    else:
+        most = max(1, min(in_memory, count))
+        each = min(max(1, in_time, estimate.least), most)
+        if each > estimate.chunk:
+            each -= each % estimate.chunk
+        pieces = -(-count // each)
+        while pieces > 1 and count // pieces < estimate.least and -(-count // (pieces - 1)) <= most:
+            pieces -= 1
+        cuts = (first + i * count // pieces for i in range(1, pieces))  # even, so that none is a small remainder
+    return (Task(job, start, end - start) for start, end in pairwise(chain([first], cuts, [stop])) if end > start)

@@ -17,7 +17,7 @@ __all__ = ["Call", "collected_warnings"]
 
 @dataclass(frozen=True)
 class Call:
-    """A function and its arguments, as `Work` for a worker."""
+    """A function and its arguments for a worker, with what it does in words, and the seconds that it may take."""
 
     what: str
     function: Callable[..., Any]

@@ -80,9 +80,9 @@ def run_jobs(
     """Run what the folder still lacks of the jobs. Write each finished part at once, and then call ``on_part``."""
     outcome, missing = Outcome(), []
     for job in jobs:
-        first, end = settings.replications_of(job.replications, job.block)
-        ranges = missing_ranges(end, folder.parts(job.key), first)
-        progress.add(job.key, job.label, end - first, end - first - sum(count for _, count in ranges))
+        share = settings.share_of(job.cell)
+        ranges = missing_ranges(share.stop, folder.parts(job.key), share.start)
+        progress.add(job.key, job.label, len(share), len(share) - sum(count for _, count in ranges))
         if ranges:
             missing.append((job, ranges))
     todo = [job for job, _ in missing]

@@ -11,6 +11,7 @@ from .gpus import is_share
 from .ray_address import check_address
 
 if TYPE_CHECKING:
+    from .jobs import AnyCell
     from .worker import IdleWorkers
 
 __all__ = ["BackendName", "Settings"]
@@ -63,10 +64,11 @@ class Settings:
         if self.ray_address is not None:
             check_address(self.ray_address)
 
-    def replications_of(self, replications: int, block: int = 1) -> tuple[int, int]:
-        """The first replication to play of a cell with so many, and the one after the last; no block is cut."""
-        (k, n), blocks = self.part or (1, 1), replications // block
-        return blocks * (k - 1) // n * block, blocks * k // n * block
+    def share_of(self, cell: AnyCell) -> range:
+        """The replications of a cell that are to be played: all, or those of one part. No block is cut."""
+        (k, n), block = self.part or (1, 1), getattr(cell, "block", 1)
+        blocks = cell.replications // block
+        return range(blocks * (k - 1) // n * block, blocks * k // n * block)
 
     @property
     def worker_count(self) -> int:

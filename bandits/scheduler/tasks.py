@@ -87,7 +87,7 @@ class Result:
     """What became of a task.
 
     Attributes:
-        task: The task.
+        task: What was asked for.
         data: Encoded log rows; None if it failed, or only measured.
         seconds: Wall seconds in the worker.
         cause: Why it failed, one line; None if it did not.

@@ -14,34 +14,22 @@ import re
 import signal
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 from ..errors import is_library, location_in
 from ..plugins.user_code import UserCode
+from .calls import Call
 from .processes import PRELOADED, start_process
+from .tasks import Task
 
-__all__ = ["IdleWorkers", "Work", "Worker", "WorkerEnded", "execute_in_time"]
+__all__ = ["IdleWorkers", "Worker", "WorkerEnded", "execute_in_time"]
 
 _READY = "ready\n"  # what a worker writes to its crash pipe once it has started
 
-
-class Work(Protocol):
-    """What a worker does: a task, or a call of a function."""
-
-    @property
-    def what(self) -> str:
-        """What it is, for messages."""
-
-    @property
-    def limit(self) -> float | None:
-        """Seconds after which the process that still runs it is ended; None for no limit."""
-
-    def execute(self, code: UserCode) -> Any:
-        """Do it in this process, and return the reply. Errors are part of the reply."""
+Work = Task | Call  # each says `what` it is, may have a time `limit`, and returns its errors as part of its reply
 
 
 class Worker:
@@ -186,18 +174,13 @@ def _end_with(sentinel: int) -> None:
 
 
 def execute_in_time(work: Work, code: UserCode, file: int = 2) -> Any:
-    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit."""
-    import_module(PRELOADED)  # before the clock starts
-    if work.limit is None:
-        return work.execute(code)
-    with _time_limit(work.limit, file):
-        return work.execute(code)
+    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit.
 
-
-@contextmanager
-def _time_limit(seconds: float, file: int) -> Iterator[None]:
-    """End the whole process after so many seconds: nothing else interrupts compiled code."""
+    Nothing less than the end of the process interrupts compiled code.
+    """
     from numba.core import event
+
+    import_module(PRELOADED)  # before the clock starts
 
     class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
         """Stops the clock, and starts it anew afterwards: compiling is no fault of the code that asks for it."""
@@ -214,11 +197,12 @@ def _time_limit(seconds: float, file: int) -> Iterator[None]:
                 start()
 
     def start() -> None:
-        faulthandler.dump_traceback_later(seconds, exit=True, file=file)
+        if work.limit is not None:
+            faulthandler.dump_traceback_later(work.limit, exit=True, file=file)
 
     with event.install_listener("numba:compile", WhileCompiling()):
         start()
         try:
-            yield
+            return work.execute(code)
         finally:
             faulthandler.cancel_dump_traceback_later()
