@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -11,10 +12,10 @@ from typing import Any
 
 from ..errors import UsageError
 from ..results.grouping import grouped
-from ..scheduler.agenda import TASK_SECONDS, cut
+from ..scheduler.agenda import cut, task_seconds
 from ..scheduler.apart import Apart
 from ..scheduler.backends import choose_backend
-from ..scheduler.jobs import Estimate
+from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.cell import Cell
@@ -78,19 +79,44 @@ def predict(
         for i in chosen:
             estimates[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
             progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
-    seconds, tasks, replications, size = 0.0, 0, 0, 0
     for group in groups.values():
         usual = _mean([estimates[i] for i in group if i in estimates])
-        for i in group:
-            estimate, share = estimates.get(i, usual), settings.share_of(cells[i])
-            replications += len(share)
-            seconds += CELL_S + estimate.once + len(share) * estimate.seconds
-            size += round(len(share) * estimate.size)
-            tasks += sum(1 for _ in cut(jobs[i], share.start, len(share), estimate, TASK_SECONDS))
+        estimates |= {i: usual for i in group if i not in estimates}
+    work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
+    seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
     serial = choose_backend(settings, seconds) == "serial"
     workers = 1 if serial else settings.worker_count
-    wall = seconds if serial else START_S + seconds / workers
-    return Costs(len(cells), len(estimates), replications, seconds, wall, workers, tasks, size)
+    tasks, longest = _tasks(work, seconds, workers)
+    return Costs(
+        cells=len(cells),
+        measured=len(chosen),
+        replications=sum(len(share) for _, share, _ in work),
+        core_seconds=seconds,
+        wall_s=seconds if serial else START_S + _wall(seconds, longest, workers),
+        workers=workers,
+        tasks=tasks,
+        log_bytes=round(sum(len(share) * estimate.size for _, share, estimate in work)),
+    )
+
+
+def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: int) -> tuple[int, float]:
+    """Into how many tasks the scheduler cuts work of so many seconds, and the seconds of the longest."""
+    tasks, longest = 0, 0.0
+    for job, share, estimate in work:
+        seconds = len(share) * estimate.seconds
+        for task in cut(job, share.start, len(share), estimate, task_seconds(left - seconds / 2, workers)):
+            tasks, longest = tasks + 1, max(longest, estimate.once + task.count * estimate.seconds)
+        left -= estimate.once + seconds
+    return tasks, longest
+
+
+def _wall(seconds: float, longest: float, workers: int) -> float:
+    """Time on several cores. Tasks of a long horizon cannot be cut small enough for any number of them.
+
+    It is at least that of an even share, and of the longest task. At most, that task begins when the others are all
+    but done. These bounds differ by less than a factor of 2, so their geometric mean is right within 1.42.
+    """
+    return math.sqrt(max(seconds / workers, longest) * ((seconds - longest) / workers + longest))
 
 
 def _some(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:

@@ -17,7 +17,7 @@ from itertools import chain, islice, pairwise
 from .jobs import Estimate, Job
 from .tasks import Result, Task
 
-__all__ = ["MAX_ROWS", "Agenda", "cut"]
+__all__ = ["MAX_ROWS", "Agenda", "cut", "task_seconds"]
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
@@ -152,11 +152,10 @@ class Agenda:
         return None
 
     def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
-        """Take a task off what is left of a job, small enough that no worker is idle for long at the end."""
+        """Take a task off what is left of a job."""
         assert backlog.estimate is not None
-        target = min(TASK_SECONDS, max(0.25, self.seconds / (4 * workers))) if workers > 1 else TASK_SECONDS
         first, count = backlog.ranges.pop(0)
-        task = next(cut(backlog.job, first, count, backlog.estimate, target))
+        task = next(cut(backlog.job, first, count, backlog.estimate, task_seconds(self.seconds, workers)))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
         backlog.running += 1
@@ -223,6 +222,11 @@ class Agenda:
 
 def _mean(seconds: list[float]) -> float:
     return sum(seconds) / max(len(seconds), 1)
+
+
+def task_seconds(left: float, workers: int) -> float:
+    """How long a task should take where so many core seconds are left: at the end no worker is to be idle for long."""
+    return min(TASK_SECONDS, max(0.25, left / (4 * workers))) if workers > 1 else TASK_SECONDS
 
 
 def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:

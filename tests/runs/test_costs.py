@@ -33,6 +33,14 @@ def test_the_prediction_is_that_of_the_run(tmp_path):
     assert predicted.tasks == len(files)
 
 
+def test_more_cores_than_tasks_save_no_time():
+    """A single replication cannot be cut."""
+    long = STUDY.replace(agents=[agent("ucb1_numpy")], horizon=10**7, replications=1)
+    predicted = costs.predict(long, Settings(workers=64))
+    assert (predicted.tasks, predicted.workers) == (1, 64)
+    assert predicted.wall_s == pytest.approx(predicted.core_seconds, rel=0.05)
+
+
 def test_a_part_costs_its_share():
     part = costs.predict(STUDY, Settings(part=(2, 4)))
     assert part.replications == 200
