@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -38,16 +38,6 @@ class Parcel(NamedTuple):
     lanes: IntArray | None = None
 
 
-class Post(Protocol):
-    """What both kinds do."""
-
-    def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
-        """Send off the rewards of round t."""
-
-    def receive(self, t: int) -> Iterator[Parcel]:
-        """What arrives in round t: of each replication the first play, then the second, and so on."""
-
-
 class Together:
     """Rewards of a round that arrive in the same later round in all replications, but for those that never arrive."""
 
@@ -64,7 +54,7 @@ class Together:
             self._way.append((due, Parcel(action.copy(), reward.copy(), [note.copy() for note in notes], arrived)))
 
     def receive(self, t: int) -> Iterator[Parcel]:
-        """What arrives in round t, round by round."""
+        """What arrives in round t, in the order of the plays."""
         while self._way and self._way[0][0] <= t:
             yield self._way.popleft()[1]
 
@@ -119,53 +109,29 @@ def receive(lines: IntArray, after: IntArray, sheet: int, plays: IntArray) -> No
     at = after[unsigned(sheet)]
     after[unsigned(sheet)], after[-1] = after[-1], at
     for start in range(0, plays.shape[1], _LINES):
-        s, count = unsigned(at), min(_LINES, plays.shape[1] - start)
+        s, filled = unsigned(at), min(_LINES, plays.shape[1] - start)
         for j in range(plays.shape[0]):
-            for i in range(count):
+            for i in range(filled):
                 plays[j, unsigned(start + i)] = lines[s, unsigned(i), j]
         at = after[s]
 
 
 @kernel
-def sort_in_turns(lanes: IntArray, seen: IntArray, order: IntArray, ends: IntArray) -> int:
-    """Sort plays: first plays of each replication, then second ones, and so on.
-
-    Args:
-        lanes: Replication of each play, (n,).
-        seen: Scratch (B,).
-        order: Their new order, (n,).
-        ends: Where each turn ends in it, (n + 1,).
+def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
+    """Deal out plays, given by their replications (n,): first plays of each replication, then second ones, and so on.
 
     Returns:
-        The number of turns.
+        The index of the play for each turn and replication, (turns, B), or -1; and how many turns lack none.
     """
-    turns = 0
-    ends.fill(0)
-    for sort in range(2):
-        seen.fill(0)
-        for i in range(lanes.size):
-            turn = seen[unsigned(lanes[i])]
-            seen[unsigned(lanes[i])] += 1
-            if sort:
-                order[unsigned(ends[turn])] = i
-                ends[turn] += 1
-            else:
-                ends[turn + 1] += 1
-                turns = max(turns, turn + 1)
-        for turn in range(0 if sort else turns):
-            ends[turn + 1] += ends[turn]
-    return turns
-
-
-@kernel
-def spread(plays: IntArray, turn: IntArray, whole: IntArray, arrived: NDArray[np.bool_]) -> None:
-    """Write the plays (2 + n, m) of a turn where they belong in (2 + n, B), and mark these replications."""
-    arrived.fill(False)
-    for i in turn:
-        arrived[plays[0, i]] = True
-    for j in range(plays.shape[0]):
-        for i in turn:
-            whole[j, unsigned(plays[0, i])] = plays[j, i]
+    plays = np.zeros(size, dtype=np.int64)
+    for lane in lanes:
+        plays[unsigned(lane)] += 1
+    turns, complete = np.full((plays.max(), size), -1), plays.min()
+    for i in range(lanes.size - 1, -1, -1):
+        b = unsigned(lanes[i])
+        plays[b] -= 1
+        turns[unsigned(plays[b]), b] = i
+    return turns, complete
 
 
 class OneByOne:
@@ -181,9 +147,7 @@ class OneByOne:
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int, *, in_turns: bool = True) -> None:
         self._arrivals, self._stream, self._in_turns = arrivals, stream, in_turns
         self._way = Way(np.empty((0, _LINES, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64))
-        self._seen, self._arrived = np.empty(stream.size, dtype=np.int64), np.empty(stream.size, dtype=np.bool_)
-        self._whole = np.empty((0, stream.size), dtype=np.int64)
-        self._kinds: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []
+        self._notes: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []  # rows, dtype and shape of each
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
         """Send off the rewards of round t."""
@@ -191,43 +155,43 @@ class OneByOne:
         values = reward[None].view(np.int64)
         if notes:
             values = np.concatenate([values, *map(_bits, notes)])
-        if not len(self._whole):
-            ends = np.cumsum([3, *(note.size // reward.size for note in notes)]).tolist()
+        if len(self._notes) < len(notes):
+            ends = np.cumsum([1, *(note.size // reward.size for note in notes)]).tolist()
             rows = [slice(*both) for both in pairwise(ends)]
-            self._kinds = [(own, note.dtype, note.shape[:-1]) for own, note in zip(rows, notes, strict=True)]
-            self._whole = np.concatenate([np.arange(reward.size)[None], action[None], values])
+            self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
         first = 0
         while (first := send(*self._way, t, delay, action, values, first)) < action.size:
             self._add_sheets(2 + len(values))
 
     def receive(self, t: int) -> Iterator[Parcel]:
-        """What arrives in round t."""
-        way, whole = self._way, self._whole
+        """What arrives in round t, in the order of the plays."""
+        way = self._way
         if not (n := int(way.number[t])):
             return
-        plays = np.empty((len(whole), n), dtype=np.int64)
+        plays = np.empty((way.lines.shape[2], n), dtype=np.int64)
         receive(way.lines, way.after, int(way.sheet[t]), plays)
+        lanes, action, values = plays[0], plays[1], plays[2:]
         if not self._in_turns:
-            yield Parcel(plays[1], plays[2].view(np.float64), lanes=plays[0])
+            yield Parcel(action, values[0].view(np.float64), lanes=lanes)
             return
-        order, ends = np.empty(n, dtype=np.int64), np.empty(n + 1, dtype=np.int64)
-        start = 0
-        for end in ends[: sort_in_turns(plays[0], self._seen, order, ends)].tolist():
-            spread(plays, order[start:end], whole, self._arrived)
-            notes = [_value(whole[rows], dtype).reshape(*shape, -1) for rows, dtype, shape in self._kinds]
-            arrived = None if end - start == self._seen.size else self._arrived
-            yield Parcel(whole[1], whole[2].view(np.float64), notes, arrived)
-            start = end
+        turns, complete = turns_of(lanes, self._stream.size)
+        for number, turn in enumerate(turns):
+            own = values.take(turn, axis=1)  # -1 takes the last play, which is as good as any
+            notes = [_value(own[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
+            yield Parcel(action.take(turn), own[0].view(np.float64), notes, None if number < complete else turn >= 0)
 
     def _add_sheets(self, width: int) -> None:
         """Make room for twice as many plays."""
         lines, after, *rounds = self._way
         old = len(lines)
-        new = max(old, 2 * self._seen.size // _LINES, 16)
+        new = max(old, 2 * self._stream.size // _LINES, 16)
         room = np.empty((old + new, _LINES, width), dtype=np.int64)
         room[:old, :, : lines.shape[2]] = lines
         links = np.concatenate([after[:-1], np.arange(old + 1, old + new), after[-1:], [old]])
         self._way = Way(room, links, *rounds)
+
+
+Post: TypeAlias = Together | OneByOne
 
 
 def _bits(note: NDArray[Any]) -> IntArray:

@@ -9,18 +9,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..numerics.arrays import IntArray
-from ..numerics.kernels import kernel, unsigned
 from ..protocol import Abilities, Agent, Problem
+from .withheld import put_aside
 
 __all__ = ["Reminder"]
-
-
-@kernel
-def write_played(note: NDArray[Any], action: IntArray, out: NDArray[Any]) -> None:
-    """Write what belongs to the arm that was played: note is (n, K, B), out (n, B)."""
-    for i in range(out.shape[0]):
-        for b in range(action.size):
-            out[i, b] = note[i, unsigned(action[b]), b]
 
 
 class Reminder:
@@ -61,9 +53,8 @@ class Reminder:
         """(.., K, B) as (.., 1, B)."""
         if note.shape[-2] != self._n_arms:
             return note
-        played = np.empty((*note.shape[:-2], 1, action.size), note.dtype)
-        write_played(note.reshape(-1, *note.shape[-2:]), action, played.reshape(-1, action.size))
-        return played
+        played = put_aside(note.reshape(-1, *note.shape[-2:]), np.arange(action.size), action)
+        return played.reshape(*note.shape[:-2], 1, -1)
 
     def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:
         """Give them back for an update that counts as that of round t; return what else there is in ``notes``."""

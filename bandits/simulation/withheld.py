@@ -12,7 +12,7 @@ import pickle
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,48 +21,33 @@ from ..errors import PlayError
 from ..numerics.arrays import IntArray
 from ..numerics.kernels import kernel, unsigned
 from ..protocol import Abilities, Agent, Feedback, Problem, method
-from .state import leaves, part
+from .state import Leaf, leaves, part
 
-__all__ = ["Withheld"]
+__all__ = ["Withheld", "put_aside"]
 
 BoolArray = NDArray[np.bool_]
-
-_GROUP = 8  # arrays that a kernel takes at once
-
-
-@kernel
-def put_aside(tables: Any, aside: NDArray[np.uint64], lanes: IntArray, action: IntArray) -> None:
-    """Copy lanes of tables (n, K, B): row ``action[b]`` where K > 1."""
-    start = 0
-    for table in tables:
-        own = 1 if table.shape[1] > 1 else 0
-        for i in range(table.shape[0]):
-            for j in range(lanes.size):
-                b = unsigned(lanes[j])
-                aside[start + j] = table[i, unsigned(action[b] * own), b]
-            start += lanes.size
+Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
 
 
 @kernel
-def put_back(tables: Any, aside: NDArray[np.uint64], lanes: IntArray, action: IntArray) -> None:
-    """Undo it."""
-    start = 0
-    for table in tables:
-        own = 1 if table.shape[1] > 1 else 0
-        for i in range(table.shape[0]):
-            for j in range(lanes.size):
-                b = unsigned(lanes[j])
-                table[i, unsigned(action[b] * own), b] = aside[start + j]
-            start += lanes.size
+def put_aside(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
+    """Copy m lanes of a table (n, K, B), as (n, m): row ``action[b]`` where K > 1."""
+    aside, by_arm = np.empty((len(table), lanes.size), dtype=table.dtype), table.shape[1] > 1
+    for i in range(len(table)):
+        for j in range(lanes.size):
+            b = unsigned(lanes[j])
+            aside[i, j] = table[i, unsigned(action[b] * by_arm), b]
+    return aside
 
 
-class _Kept(NamedTuple):
-    """An array of the agent: where it lies, and the same memory as words (n, K, B) or (n, 1, B), if it is that."""
-
-    holder: Any
-    name: Any
-    array: NDArray[Any]
-    words: NDArray[np.uint64] | None
+@kernel
+def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> None:
+    """Write back what `put_aside` has copied."""
+    by_arm = table.shape[1] > 1
+    for i in range(len(table)):
+        for j in range(lanes.size):
+            b = unsigned(lanes[j])
+            table[i, unsigned(action[b] * by_arm), b] = aside[i, j]
 
 
 class Withheld:
@@ -78,11 +63,7 @@ class Withheld:
         self._agent, self._problem, self._size = agent, problem, size
         self._own = method(agent, "update_some")
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
-        self._none = np.empty((0, 1, size), dtype=np.uint64)
-        self._kept: list[_Kept] = []
-        self._others: list[_Kept] = []
-        self._tables: list[tuple[NDArray[np.uint64], ...]] = []
-        self._aside: list[NDArray[np.uint64]] = []
+        self._arrays: list[tuple[Leaf, Words | None]] = []
         self._checked = type(agent).__module__.startswith("bandits.")  # tests have checked these
 
     def update(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -90,26 +71,25 @@ class Withheld:
         if self._own is not None:
             self._own(t, action, feedback, seen)
             return
-        if not (self._kept and self._n_arms):
-            self._find()
+        if not (self._arrays and self._n_arms):  # else update may have replaced some
+            self._arrays = [*self._find_arrays()]
         if not self._checked:
             self._refuse_what_stays(t, action, feedback, seen)
             self._checked = bool(seen.any())
         lanes = np.flatnonzero(~seen)
-        for tables, aside in zip(self._tables, self._aside, strict=True):
-            put_aside(tables, aside, lanes, action)
-        others = [(kept, kept.array[..., lanes]) for kept in self._others]
+        aside = [
+            leaf.value[..., lanes] if table is None else put_aside(table, lanes, action) for leaf, table in self._arrays
+        ]
         self._agent.update(t, action, feedback)
-        for tables, aside in zip(self._tables, self._aside, strict=True):
-            put_back(tables, aside, lanes, action)
-        if not self._n_arms:  # a new array may have replaced one whose lanes are back as they were
-            restored = [kept for kept in self._kept if kept.words is not None]
-            replaced = [kept for kept in restored if part(kept.holder, kept.name) is not kept.array]
-            others += [(kept, kept.array[..., lanes]) for kept in replaced]
-        for kept, values in others:
-            now = part(kept.holder, kept.name)
-            if isinstance(now, np.ndarray) and now.shape == kept.array.shape:
-                now[..., lanes] = values
+        for (leaf, table), values in zip(self._arrays, aside, strict=True):
+            if table is None:
+                leaf.value[..., lanes] = values
+            else:
+                put_back(table, lanes, action, values)
+        for leaf, _ in () if self._n_arms else self._arrays:
+            now = part(leaf.holder, leaf.name)
+            if now is not leaf.value and isinstance(now, np.ndarray) and now.shape == leaf.value.shape:
+                now[..., lanes] = leaf.value[..., lanes]
 
     def _refuse_what_stays(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Refuse an agent that learns where it should not in what cannot be put back: lists, objects, other axes.
@@ -153,31 +133,14 @@ class Withheld:
             return self._size in value.shape[:-1] and self._size not in (2, self._problem.n_arms)
         return not isinstance(value, int | float | str | np.generic)
 
-    def _find(self) -> None:
-        """Look for the arrays, and make groups of `_GROUP`: a kernel is compiled for each length of its tuples."""
-        self._kept = [*self._arrays()]
-        self._others = [kept for kept in self._kept if kept.words is None]
-        tables = [kept.words for kept in self._kept if kept.words is not None]
-        tables += [self._none] * (-len(tables) % _GROUP if tables else _GROUP)
-        self._tables = [tuple(tables[i : i + _GROUP]) for i in range(0, len(tables), _GROUP)]
-        room = [self._size * sum(len(table) for table in group) for group in self._tables]
-        if [aside.size for aside in self._aside] != room:
-            self._aside = [np.empty(size, dtype=np.uint64) for size in room]
-
-    def _arrays(self) -> Iterator[_Kept]:
-        """Every array of the agent whose last axis is the replication."""
-        seen: set[int] = set()
+    def _find_arrays(self) -> Iterator[tuple[Leaf, Words | None]]:
+        """Every array whose last axis is the replication, and its memory as a table for `put_aside`, if it is one."""
         for leaf in leaves(self._agent):
-            value = leaf.value
-            if not isinstance(value, np.ndarray) or id(value) in seen:
-                continue
-            seen.add(id(value))
-            if value.ndim and value.shape[-1] == self._size and value.flags.writeable:
-                words = None
-                if value.itemsize == 8 and value.flags.c_contiguous:
-                    rows = self._n_arms if value.ndim > 1 and value.shape[-2] == self._n_arms else 1
-                    words = value.view(np.uint64).reshape(-1, rows, self._size)
-                yield _Kept(leaf.holder, leaf.name, value, words)
+            array = leaf.value
+            if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
+                rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
+                of_words = array.itemsize == 8 and array.flags.c_contiguous
+                yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if of_words else None
 
 
 def _same(a: Any, b: Any) -> bool:

@@ -154,10 +154,12 @@ def test_it_plays_on_with_rewards_that_are_late_or_missing(entry):
 
 
 @pytest.mark.parametrize("name", [entry.name for entry in AGENTS if hasattr(entry.target, "learn_each")])
-def test_it_learns_from_several_rewards_at_once_as_from_one_after_the_other(name):
+def test_it_learns_from_several_rewards_at_once_as_from_one_after_the_other(name, monkeypatch):
     for cell in cells_of(name, delay="exponential:5"):
-        (env, fast), (_, slow) = build(cell, SIZE), build(cell, SIZE)
-        slow._learn_each, slow._post._in_turns = None, True
+        env, fast = build(cell, SIZE)
+        with monkeypatch.context() as patch:
+            patch.setattr("bandits.simulation.late.learns_each", lambda agent: None)
+            _, slow = build(cell, SIZE)
         for t in range(1, HORIZON + 1):
             env.observe(t)
             action = np.array(fast.act(t))

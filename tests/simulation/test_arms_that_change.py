@@ -100,13 +100,19 @@ def test_arms_that_are_replaced_keep_their_names():
         simulate(environment("replaced_arms"), agent("ucb1"), horizon=9, replications=SIZE, shuffle_arms=True)
 
 
+def built(cell):
+    """The environment of a cell, what plays it, and the agent itself, which is shown to environments that watch."""
+    arms, watched = cell.build_environment(Streams(cell.seed, cell.replications)), []
+    arms.watch = lambda policy: watched.append(policy)
+    return arms, cell.build_agent(arms, Streams(cell.seed, cell.replications)), watched[0]
+
+
 @pytest.mark.parametrize("late", [{}, {"batch_every": 5}, {"delay": [0, 0], "batch_every": 5}])
 @pytest.mark.parametrize("name", ["ucb1", "kl_ucb"])
 def test_an_agent_knows_the_rewards_of_present_arms_only(late, name):
     """It has seen every play of an arm since it replaced another, at the end of each batch."""
     cell = Cell(environment("replaced_arms", n_arms=3, replaced=0.2, **late), agent(name), 1, (100,), SIZE)
-    arms = cell.build_environment(Streams(1, SIZE))
-    player = cell.build_agent(arms, Streams(1, SIZE))
+    arms, player, policy = built(cell)
     plays, replaced, lane = np.zeros((3, SIZE)), 0, np.arange(SIZE)
     for t in range(1, 101):
         arms.observe(t)
@@ -118,7 +124,7 @@ def test_an_agent_knows_the_rewards_of_present_arms_only(late, name):
         plays[action, lane] += 1
         player.update(t, action, arms.step(t, action))
         if t % 5 == 0:
-            assert (player._agent.pulls == plays).all()
+            assert (policy.pulls == plays).all()
     assert replaced == pytest.approx(0.2 * 100 * SIZE, abs=4 * np.sqrt(0.16 * 100 * SIZE))
 
 
@@ -126,17 +132,16 @@ def test_an_agent_knows_the_rewards_of_present_arms_only(late, name):
 def test_what_an_agent_keeps_between_rounds_is_forgotten_with_an_arm(name):
     """These compute few of their indices, and yet play the largest."""
     cell = Cell(environment("replaced_arms", n_arms=5, replaced=0.02), agent(name), 0, (400,), 20)
-    place = cell.build_environment(Streams(0, 20))
-    player = cell.build_agent(place, Streams(0, 20))
-    policy, index = player._agent, np.empty((5, 20))
+    arms, player, policy = built(cell)
+    index = np.empty((5, 20))
     for t in range(1, 401):
-        place.observe(t)
+        arms.observe(t)
         action = player.act(t).copy()
         policy.index(t, index)
         index[policy.pulls == 0.0] = np.inf
         chosen = np.take_along_axis(index, action[None], axis=0)[0]
         assert (chosen >= index.max(axis=0) - 1e-12).all()
-        player.update(t, action, place.step(t, action))
+        player.update(t, action, arms.step(t, action))
 
 
 def test_who_still_explores_does_not_change_what_others_learn():
