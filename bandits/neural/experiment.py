@@ -14,20 +14,19 @@ and logs metrics. A replication is a seed: its results depend only on (seed, rep
 from __future__ import annotations
 
 import dataclasses
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-from ..errors import BadParameter, UsageError, did_you_mean
+from ..errors import BadParameter, UsageError
 from ..protocol import method
 from ..registry import entries
 from ..simulation.cell import LeftOut
-from ..simulation.sizes import MAX_REPLICATIONS, declared, whole
+from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
 from ..simulation.specs import Spec, alike, key_of, only_known, written
-from ..simulation.sweeps import table
+from ..simulation.sweeps import check_targets, rows_of, versions
 from . import NOISE_VERSION
 from .trial_cells import Training, TrainingCell, TrialCell, properties_of
 
@@ -81,16 +80,13 @@ class NeuralExperiment:
 
     def __post_init__(self) -> None:
         """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
-        if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", self.name):
-            raise BadParameter(f"an experiment's name is made of letters, digits, _ . and -, got {self.name!r}")
         if unknown := [name for name in self.smoke if name not in _SMOKED and "." not in name]:
             raise BadParameter(
                 f"smoke may contain {', '.join(_SMOKED)} and parameters such as '*.steps'; got {unknown[0]!r}"
             )
         vars(self).update(
+            common(self.name, self.replications, self.seed),
             trials=declared("trial", self.trials, self.name),
-            replications=whole("replications", self.replications, 1, MAX_REPLICATIONS),
-            seed=whole("seed", self.seed, 0, 2**64 - 1),
             keep=whole("keep", self.keep, 0, MAX_REPLICATIONS),
             **{name: declared("trial", specs, self.name) if (specs := getattr(self, name)) else () for name in _CHOSEN},
         )
@@ -125,25 +121,17 @@ class NeuralExperiment:
             BadParameter: The target is not in this experiment, there is no value, or a row does not have one value for
                 each parameter.
         """
-        listed = [] if isinstance(values, str) or not isinstance(values, Iterable) else list(values)
-        if not listed:
-            raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
-        return self._with_rows(table([name.strip() for name in target.split(",")], listed))
+        return self._with_rows(rows_of(target, values))
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> NeuralExperiment:
         """Replace each trial that the targets name by one trial for each row of values."""
-        for target in rows[0]:
-            name, dot, parameter = target.partition(".")
-            if not dot or not parameter.isidentifier():
-                raise BadParameter(f"'{target}' is not of the form name.parameter, such as psld.steps=100")
-            if name != "*" and name not in (names := {spec.name for spec in self.trials}):
-                raise BadParameter(f"this experiment has no trial '{name}'.{did_you_mean(name, names)}")
-            if name == "*" and not self.takes(parameter):
-                raise BadParameter(f"no trial of this experiment has the parameter '{parameter}'")
+        check_targets(rows[0], {"*", *(spec.name for spec in self.trials)}, "trial", "psld.steps=100")
+        for parameter in (target[2:] for target in rows[0] if target.startswith("*.")):
+            self._need(parameter)
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
             """With the values; those that differed in these parameters alone become one."""
-            new = [_with_values(spec, row) for spec in specs for row in rows]
+            new = [version for spec in specs for version in versions(spec, rows)]
             return list({key_of({spec.name: written(spec.parameters)}): spec for spec in new}.values())
 
         chosen = {name: changed(getattr(self, name)) if len(rows) == 1 else () for name in _CHOSEN}
@@ -163,7 +151,11 @@ class NeuralExperiment:
         """Whether a trial has this parameter."""
         return any(spec.takes(parameter) for spec in self.trials)
 
-    def placed(self, **paths: str) -> NeuralExperiment:
+    def _need(self, parameter: str) -> None:
+        if not self.takes(parameter):
+            raise BadParameter(f"no trial of this experiment has the parameter '{parameter}'")
+
+    def placed(self, **places: str) -> NeuralExperiment:
         """Return a copy whose trials find their data or model elsewhere, as in ``placed(images="FOLDER")``.
 
         Titles do not mention it: it is the same for all.
@@ -171,13 +163,12 @@ class NeuralExperiment:
         Raises:
             BadParameter: No trial has such a parameter.
         """
-        for name in paths:
-            if not self.takes(name):
-                raise BadParameter(f"no trial of this experiment has the parameter '{name}'")
+        for name in places:
+            self._need(name)
 
         def put(specs: Sequence[Spec]) -> list[Spec]:
             return [
-                dataclasses.replace(spec, given={**spec.given, **paths}) if all(map(spec.takes, paths)) else spec
+                dataclasses.replace(spec, given={**spec.given, **places}) if all(map(spec.takes, places)) else spec
                 for spec in specs
             ]
 
@@ -221,16 +212,16 @@ class NeuralExperiment:
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
         sizes = {size: declared[size] for size in ("replications", "seed")}
-        versions, paths = [self], {}
+        candidates, paths = [self], {}
         for name, digest in {"model": "weights", "images": "images_digest", "text": "text_digest"}.items():
             used = next((spec["parameters"] for spec in declared["trials"] if spec["parameters"].get(digest)), None)
             if used is None:
                 continue
             paths[name] = used[name]
             if name == "model" and self.pretrained is not None:
-                versions = [version for version in (self.pretrained, self.on_pixels) if version]
-            versions = [version.placed(**{name: used[name], digest: used[digest]}) for version in versions]
-        for full in versions:
+                candidates = [version for version in (self.pretrained, self.on_pixels) if version]
+            candidates = [version.placed(**{name: used[name], digest: used[digest]}) for version in candidates]
+        for full in candidates:
             for size, version in (("full", full), ("smoke", full.smoked())):
                 if alike(version.replace(**sizes).as_json()["trials"], declared["trials"]):
                     return paths | {size: True} | sizes
@@ -346,10 +337,3 @@ class NeuralExperiment:
 
 _CHOSEN = ("against", "about")  # some of the trials
 _SMOKED = ("replications", "trials", "seed", "keep", *_CHOSEN)
-
-
-def _with_values(spec: Spec, row: Mapping[str, Any]) -> Spec:
-    """The trial with those values of a row that are meant for it, by ``name.parameter`` or ``*.parameter``."""
-    targets = {target: target.partition(".")[::2] for target in row}
-    own = {p: row[t] for t, (name, p) in targets.items() if name == spec.name or (name == "*" and spec.takes(p))}
-    return spec.with_parameters(**own) if own else spec

@@ -13,28 +13,20 @@ Every agent plays every environment that it can play.
 from __future__ import annotations
 
 import dataclasses
-import re
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import product
 from typing import TYPE_CHECKING, Any
 
-from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, did_you_mean
+from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError
 from ..protocol import Problem, method
 from .blocks import block_of
 from .cell import Cell, LeftOut
-from .sizes import (
-    MAX_CHECKPOINTS,
-    MAX_HORIZON,
-    MAX_REPLICATIONS,
-    declared,
-    log_spaced,
-    read_checkpoints,
-    whole,
-)
+from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
-from .sweeps import but_for, in_step, table, versions
+from .sweeps import but_for, check_targets, in_step, rows_of, versions
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -46,6 +38,7 @@ __all__ = ["Cell", "Experiment", "LeftOut", "declared", "log_spaced", "whole"]
 
 MAX_CELLS = 20_000  # each has a file, and a row in every table
 MAX_ARMS = 10_000_000
+MAX_CHECKPOINTS = 1_000_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,21 +80,18 @@ class Experiment:
 
     def __post_init__(self) -> None:
         """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
-        if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", self.name):
-            raise BadParameter(f"an experiment's name is made of letters, digits, _ . and -, got {self.name!r}")
         extras = (self.extras,) if isinstance(self.extras, str) else tuple(self.extras or ())
-        for name, allowed, given in (
+        for name, allowed, named in (
             ("smoke", {f.name for f in dataclasses.fields(self)}, self.smoke),
             ("extras", {"pulls", "learners"}, extras),
         ):
-            if unknown := sorted(set(given) - allowed):
+            if unknown := sorted(set(named) - allowed):
                 raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
         vars(self).update(
+            common(self.name, self.replications, self.seed),
             environments=declared("environment", self.environments, self.name),
             agents=declared("agent", self.agents, self.name),
             horizon=whole("horizon", self.horizon, 1, MAX_HORIZON),
-            replications=whole("replications", self.replications, 1, MAX_REPLICATIONS),
-            seed=whole("seed", self.seed, 0, 2**64 - 1),
             every=None if self.every is None else whole("every", self.every, 1, MAX_HORIZON),
             checkpoints=read_checkpoints(self.checkpoints),
             extras=extras,
@@ -166,22 +156,14 @@ class Experiment:
             BadParameter: The target does not have the form ``name.parameter`` or is not in this experiment, there is
                 no value, or a row does not have one value for each parameter.
         """
-        listed = [] if isinstance(values, str) or not isinstance(values, Iterable) else list(values)
-        if not listed:
-            raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
-        rows = table([one.strip() for one in target.split(",")], listed)
+        rows = rows_of(target, values)
         swept = self._with_rows(rows)
         return swept if len(rows[0]) == 1 else swept.replace(tied=[*swept.tied, rows])
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
         """Replace each agent or environment that the targets name by a copy for each row of values."""
         names = {spec.name for spec in (*self.agents, *self.environments)}
-        for target in rows[0]:
-            name, dot, parameter = target.partition(".")
-            if not dot or not parameter.isidentifier():
-                raise BadParameter(f"'{target}' is not of the form name.parameter, such as ucb1.c=2.0")
-            if name not in names:
-                raise BadParameter(f"this experiment has no agent or environment '{name}'.{did_you_mean(name, names)}")
+        check_targets(rows[0], names, "agent or environment", "ucb1.c=2.0")
         free = [[{t: v for t, v in row.items() if t not in rows[0]} for row in tied] for tied in self.tied]
         agents, environments = (but_for(specs, list(rows[0])) for specs in (self.agents, self.environments))
         return self.replace(
@@ -221,6 +203,7 @@ class Experiment:
         cells: dict[str, Cell] = {}
         left_out = []
         excused = (UsageError,) if lenient else ()
+        shared = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
         for env_spec in self.environments:
             try:
                 env = env_spec.build(Streams(self.seed, 2))
@@ -229,22 +212,14 @@ class Experiment:
             except excused as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
+            remarks = method(env, "remarks")
             for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
-                cell = Cell(
-                    env_spec,
-                    agent_spec,
-                    self.seed,
-                    self.recorded_rounds,
-                    self.replications,
-                    tuple(self.extras),
-                    self.shuffle_arms,
-                    self.block,
-                )
+                cell = Cell(env_spec, agent_spec, *shared)
                 try:
-                    player = None if agent_spec.full_label in unbuilt else cell.build_agent(env, Streams(self.seed, 2))
-                    remarks = method(env, "remarks")
-                    for remark in remarks(player) if player is not None and remarks else ():
-                        warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
+                    if agent_spec.full_label not in unbuilt:
+                        player = cell.build_agent(env, Streams(self.seed, 2))
+                        for remark in remarks(player) if remarks else ():
+                            warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
                 except (UnsupportedProblem, *excused) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
                     continue
@@ -267,7 +242,7 @@ class Experiment:
             if isinstance(n, int) and n > MAX_ARMS:
                 raise BadParameter(f"{spec.label} has {n:,} arms, and an environment can have {MAX_ARMS:,}: take fewer")
         if len(self.environments) * len(self.agents) > MAX_CELLS:
-            cells = sum(in_step(self.tied, one, other) for one in self.environments for other in self.agents)
+            cells = sum(in_step(self.tied, *pair) for pair in product(self.environments, self.agents))
             if cells > MAX_CELLS:
                 raise BadParameter(
                     f"'{self.name}' has {cells:,} pairs of an agent and an environment, and a run can have "
@@ -305,9 +280,9 @@ class Experiment:
 
         return [SimulationJob(cell, batch) for cell in cells]
 
-    def moved(self, **paths: str) -> Experiment:
+    def moved(self, **places: str) -> Experiment:
         """Raise an error: agents and environments use no pre-trained model, images or text."""
-        raise BadParameter(f"--{next(iter(paths))} works only with neural runs")
+        raise BadParameter(f"--{next(iter(places))} works only with neural runs")
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""

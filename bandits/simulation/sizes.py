@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import operator
+import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -12,11 +13,20 @@ import numpy as np
 from ..errors import BadParameter
 from .specs import Spec
 
-__all__ = ["MAX_CHECKPOINTS", "MAX_HORIZON", "MAX_REPLICATIONS", "declared", "log_spaced", "read_checkpoints", "whole"]
+__all__ = ["MAX_HORIZON", "MAX_REPLICATIONS", "common", "declared", "log_spaced", "read_checkpoints", "whole"]
 
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
-MAX_CHECKPOINTS = 1_000_000
+
+
+def common(name: str, replications: Any, seed: Any) -> dict[str, Any]:
+    """The fields that experiments of both kinds have."""
+    if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", name):
+        raise BadParameter(f"an experiment's name is made of letters, digits, _ . and -, got {name!r}")
+    return {
+        "replications": whole("replications", replications, 1, MAX_REPLICATIONS),
+        "seed": whole("seed", seed, 0, 2**64 - 1),
+    }
 
 
 def log_spaced(horizon: int, count: int) -> tuple[int, ...]:

@@ -1,37 +1,59 @@
-"""What a sweep makes of declarations: the values for each parameter, and an agent or environment for each of them."""
+"""What a sweep makes of declarations: the values for each parameter, and a declaration for each of them."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
-from ..errors import BadParameter
+from ..errors import BadParameter, did_you_mean
 from .specs import Spec, written
 
-__all__ = ["but_for", "in_step", "table", "versions"]
+__all__ = ["but_for", "check_targets", "in_step", "rows_of", "table", "versions"]
+
+
+def rows_of(target: str, values: Any) -> list[dict[str, Any]]:
+    """The `table` of a sweep, whose target may name several parameters with commas between them."""
+    listed = list(values) if _is_list(values) else []
+    if not listed:
+        raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
+    return table([name.strip() for name in target.split(",")], listed)
 
 
 def table(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
     """A value for each target, for each of the values of a sweep."""
     if len(targets) == 1:
         return [{targets[0]: value} for value in values]
-    single = [isinstance(value, str) or not isinstance(value, Iterable) for value in values]
-    rows = [[value] * len(targets) if one else list(value) for value, one in zip(values, single, strict=True)]
+    rows = [list(value) if _is_list(value) else [value] * len(targets) for value in values]
     for row in rows:
         if len(row) != len(targets):
             raise BadParameter(f"sweep of {', '.join(targets)}: expected {len(targets)} values in a row, got {row}")
     return [dict(zip(targets, row, strict=True)) for row in rows]
 
 
+def _is_list(value: Any) -> bool:
+    return isinstance(value, Iterable) and not isinstance(value, str)
+
+
+def check_targets(targets: Iterable[str], names: Collection[str], kinds: str, example: str) -> None:
+    """Refuse a target that is not ``name.parameter`` with one of the names, which are those of such ``kinds``."""
+    for target in targets:
+        name, dot, parameter = target.partition(".")
+        if not dot or not parameter.isidentifier():
+            raise BadParameter(f"'{target}' is not of the form name.parameter, such as {example}")
+        if name not in names:
+            raise BadParameter(f"this experiment has no {kinds} '{name}'.{did_you_mean(name, names)}")
+
+
 def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
-    """A declaration with the values that each row has for it; itself where rows are of others."""
-    own = [{t.partition(".")[2]: value for t, value in row.items() if t.partition(".")[0] == spec.name} for row in rows]
-    if not own[0]:
+    """A declaration with the values that each row has for it or for ``*``; itself where rows are of others."""
+    parts = {target: target.partition(".")[::2] for target in rows[0]}
+    own = {target: p for target, (name, p) in parts.items() if name == spec.name or (name == "*" and spec.takes(p))}
+    if not own:
         return [spec]
-    new = [spec.with_parameters(**values) for values in own]
-    if len(rows[0]) == 1:
+    new = [spec.with_parameters(**{parameter: row[target] for target, parameter in own.items()}) for row in rows]
+    if len(parts) == 1:
         return new
-    return [one for i, one in enumerate(new) if one not in new[:i]]  # rows may share the values of one of them
+    return [version for i, version in enumerate(new) if version not in new[:i]]  # rows may differ for others only
 
 
 def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
@@ -51,5 +73,5 @@ def _rest(spec: Spec, targets: Sequence[str]) -> dict[str, Any]:
 def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
     """Whether a pair has, of the parameters that change together in each joint sweep, the values of one row."""
     specs = {environment.name: environment, agent.name: agent}
-    given = {f"{name}.{part}": written(value) for name, spec in specs.items() for part, value in spec.given.items()}
-    return all(any(all(given.get(t, value) == value for t, value in row.items()) for row in rows) for rows in tied)
+    values = {f"{name}.{part}": written(value) for name, spec in specs.items() for part, value in spec.given.items()}
+    return all(any(all(values.get(t, value) == value for t, value in row.items()) for row in rows) for rows in tied)
