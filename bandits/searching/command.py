@@ -52,7 +52,7 @@ class Command:
             words[0] = sys.executable
         done = subprocess.run(words, capture_output=True, text=True, errors="replace", check=False)
         if done.returncode:
-            last = (done.stderr.strip() or done.stdout.strip() or "it said nothing").splitlines()[-1]
+            last = (done.stderr.strip() or done.stdout.strip() or "it printed nothing").splitlines()[-1]
             raise RuntimeError(f"exit status {done.returncode}: {last}")
         return self.value_in(done.stdout)
 

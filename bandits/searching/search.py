@@ -13,7 +13,7 @@ import math
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
@@ -36,6 +36,7 @@ __all__ = ["SearchResult", "Try", "goal_of", "luck", "search"]
 FIRST = 5  # tries that may all fail before the search gives up
 AGAIN = 2**31  # seeds from here on are for trying the winner again
 LOST = 1e9  # how bad a failure counts while no try has worked
+COLUMNS = ("value", "seconds", "error")  # of a try, beside its settings
 
 
 @dataclass(frozen=True)
@@ -157,10 +158,12 @@ def search(
         raise BadParameter(f"expected at least one try at a time, got tries={tries} and at_once={at_once}")
     if goal not in ("min", "max"):
         raise BadParameter(f"goal must be 'min' or 'max', got {goal!r}")
-    seeded = _takes_seed(function)
+    if taken := [name for name in settings if name in COLUMNS]:
+        raise BadParameter(f"a setting cannot be called '{taken[0]}', as a column of the tries is: rename it")
+    seeded = "seed" not in settings and _takes_seed(function)
     player = _Player(agent(by) if isinstance(by, str) else by, ranges_of(settings), seed, at_once)
     declared = {"settings": {name: str(values) for name, values in player.ranges.items()}, "by": player.spec.label}
-    log = _Log(out, declared | {"goal": goal, "seed": seed, "at_once": at_once}, list(settings))
+    log = _Log(out, declared | {"goal": goal, "seed": seed, "at_once": at_once})
     done, sign = list[Try](), 1.0 if goal == "min" else -1.0
 
     def play(point: Mapping[str, Any], number: int) -> Try:
@@ -178,7 +181,7 @@ def search(
             new = pool.map(play, points[len(known) :], count(seed + len(done) + len(known)))
             done += known
             for attempt in new:
-                log.write(attempt)
+                log.write(*attempt.settings.values(), attempt.value, attempt.seconds, attempt.error)
                 done.append(attempt)
                 tell(len(done), attempt)
             player.tell([sign * attempt.value for attempt in done[-len(points) :]])
@@ -228,48 +231,36 @@ class _Player:
             self._agent.update(t, np.zeros(1, dtype=np.int64), Feedback(np.array([-known]), np.zeros(1)))
 
 
-@dataclass
 class _Log:
     """The tries of a folder, if there is one."""
 
-    folder: str | Path | None
-    declared: dict[str, Any]
-    names: list[str]
-    rows: list[dict[str, str]] = field(default_factory=list)
-
-    def __post_init__(self) -> None:
-        if self.folder is None:
+    def __init__(self, out: str | Path | None, declared: dict[str, Any]) -> None:
+        self._file = None if out is None else Path(out) / "tries.csv"
+        self._rows: list[dict[str, str]] = []
+        if self._file is None:
             return
-        folder = Path(self.folder)
-        about, self._file = folder / "search.json", folder / "tries.csv"
+        folder, about = self._file.parent, self._file.with_name("search.json")
         if about.is_file():
-            if json.loads(about.read_text(encoding="utf-8")) != self.declared:
+            if json.loads(about.read_text(encoding="utf-8")) != declared:
                 raise RunFolderError(f"{folder} holds another search: choose a new folder, or the same settings")
             with self._file.open(encoding="utf-8", newline="") as stream:
-                self.rows = list(csv.DictReader(stream))
+                self._rows = list(csv.DictReader(stream))
             return
         folder.mkdir(parents=True, exist_ok=True)
         if any(folder.iterdir()):
             raise RunFolderError(f"{folder} is not empty, and holds no search: choose a new folder")
-        with self._file.open("w", encoding="utf-8", newline="") as stream:
-            csv.writer(stream).writerow([*self.names, "value", "seconds", "error"])
-        about.write_text(json.dumps(self.declared, indent=1), encoding="utf-8")
+        self.write(*declared["settings"], *COLUMNS)
+        about.write_text(json.dumps(declared, indent=1), encoding="utf-8")
 
     def known(self, points: Sequence[Mapping[str, Any]]) -> list[Try]:
         """Those of the next tries that are there already."""
-        rows, self.rows = self.rows[: len(points)], self.rows[len(points) :]
-        for point, row in zip(points, rows, strict=False):
-            if {name: str(value) for name, value in point.items()} != {name: row[name] for name in self.names}:
-                raise RunFolderError(
-                    f"{self.folder} was written by an optimiser that now chooses otherwise: begin anew"
-                )
-        return [
-            Try(dict(point), float(row["value"]), float(row["seconds"]), row["error"])
-            for point, row in zip(points, rows, strict=False)
-        ]
+        pairs, self._rows = list(zip(points, self._rows, strict=False)), self._rows[len(points) :]
+        if any(str(value) != row[name] for point, row in pairs for name, value in point.items()):
+            raise RunFolderError(f"{self._file} was written by an optimiser that now chooses otherwise: begin anew")
+        return [Try(dict(point), float(row["value"]), float(row["seconds"]), row["error"]) for point, row in pairs]
 
-    def write(self, attempt: Try) -> None:
+    def write(self, *cells: Any) -> None:
         """Add a line."""
-        if self.folder is not None:
+        if self._file is not None:
             with self._file.open("a", encoding="utf-8", newline="") as stream:
-                csv.writer(stream).writerow([*attempt.settings.values(), attempt.value, attempt.seconds, attempt.error])
+                csv.writer(stream).writerow(map(str, cells))

@@ -68,6 +68,23 @@ def test_a_search_goes_on_with_a_larger_budget(tmp_path):
         search(counted, {"x": (0.0, 2.0)}, tries=10, out=tmp_path, **how)
 
 
+def test_a_search_with_none_among_its_values_goes_on(tmp_path):
+    how = {"settings": {"depth": [None, 3]}, "by": "random_search", "out": tmp_path}
+    first = search(lambda depth: depth or 0, tries=8, **how)
+    assert search(lambda depth: 1 / 0, tries=8, **how).tries == first.tries
+
+
+@pytest.mark.parametrize("name", ["value", "seconds", "error"])
+def test_a_setting_cannot_hide_a_column_of_the_tries(name):
+    with pytest.raises(BadParameter, match=f"'{name}'"):
+        search(lambda **settings: 0.0, {name: (0.0, 1.0)}, tries=2, by="random_search")
+
+
+def test_the_seed_can_be_a_setting():
+    result = search(lambda seed: seed, {"seed": [7, 3]}, tries=8, by="random_search")
+    assert (result.best.settings, result.again) == ({"seed": 3}, [])
+
+
 def test_failures_count_as_the_worst_and_stop_a_search_that_has_nothing_else():
     def sometimes(x):
         return 1 / 0 if x > 0.5 else x
