@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import time
+from functools import partial
 
 import numpy as np
+import pyarrow as pa
 import pyarrow.compute as pc
 import pytest
 import torch
@@ -16,6 +18,7 @@ from bandits.experiments.diffusion.models.data import load_digits
 from bandits.experiments.diffusion.models.recipes import RECIPES
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trial_job import TrialJob
+from bandits.scheduler.jobs import Output
 from bandits.text.installing import install_command
 
 
@@ -36,12 +39,25 @@ def test_the_table_has_the_ratio_the_target_and_a_line_on_the_gpu(bandits):
     assert "not measured" in printed.strip().splitlines()[-1]
 
 
-def test_what_differs_is_seen():
-    job = TrialJob(TrialCell(trial("digit_ddim", steps=1, training=0.0), 1, 2), batch=2)
-    rows = job.run(0, 2).rows
-    other = rows.set_column(3, "value", pc.add(rows["value"], 0.5))
-    assert bench._apart(rows, rows) == 0
-    assert bench._apart(other, rows) > 0.1
+@pytest.fixture
+def scripted(monkeypatch):
+    """`measure_neural` with a GPU that is none, and jobs that log the size of their batches."""
+
+    class Job(TrialJob):
+        def run(self, first, count):
+            time.sleep(0.005)
+            facts = {"device": self.device, "torch": "", "batches": [[0, self.batch]]}
+            return Output(pa.table({"value": [float(self.batch)] * count}), facts=facts)
+
+    monkeypatch.setattr(bench, "TrialJob", Job)
+    monkeypatch.setattr(bench, "busy_share", lambda work, read, seconds: read())
+    monkeypatch.setattr("bandits.neural.devices.gpu_count", lambda: 1)
+    return partial(bench.measure_neural, repeats=1)
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_what_differs_is_seen(scripted, size):
+    assert scripted(replications=size)["largest_difference"] == size - 1
 
 
 @pytest.mark.parametrize(
@@ -79,18 +95,17 @@ def test_the_busy_share_is_that_of_the_time_after_warming_up():
     assert bench.busy_share(lambda: time.sleep(0.01), lambda: 0.25, 0.1, 0.01) == 0.25
 
 
-def test_the_busy_share_comes_from_the_driver_or_a_line_says_why_not(monkeypatch):
-    monkeypatch.setattr(bench, "_BUSY_S", 0.2)
+def test_the_busy_share_comes_from_the_driver_or_a_line_says_why_not(scripted, monkeypatch):
     monkeypatch.setattr(torch.cuda, "utilization", lambda: 60)
-    assert bench._gpu_busy(lambda: time.sleep(0.02)) == (pytest.approx(0.6), "")
+    assert scripted()["gpu_busy"] == pytest.approx(0.6)
 
     def missing():
         raise ModuleNotFoundError("nvidia-ml-py")
 
     monkeypatch.setattr(torch.cuda, "utilization", missing)
-    share, why = bench._gpu_busy(lambda: None)
-    assert share is None
-    assert f"nvidia-ml-py is not installed: {install_command('neural')}" in why
+    result = scripted()
+    assert result["gpu_busy"] is None
+    assert install_command("neural") in result["gpu_note"]
 
 
 @pytest.mark.parametrize("network", ["unet_eps", "pix_eps"])
