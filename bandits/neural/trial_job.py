@@ -123,7 +123,7 @@ class TrialJob(Job):
         Raises:
             PlayError: With the replications.
         """
-        return self._run(_grid(first, count, self.at_once), live=True)
+        return self._run(_grid(first, first + count, self.at_once), live=True)
 
     def _run(self, ranges: Iterable[tuple[int, int]], *, live: bool = False) -> Output:
         """Run batches, given as (first, size); live ones write checkpoints and call listeners."""
@@ -267,9 +267,8 @@ def _free_memory() -> None:
     torch.cuda.empty_cache()  # does nothing where no GPU was used
 
 
-def _grid(first: int, count: int, size: int) -> Iterator[tuple[int, int]]:
+def _grid(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
     """Cut a range at the multiples of a size."""
-    stop = first + count
     while first < stop:
         following = min(stop, (first // size + 1) * size)
         yield first, following - first

@@ -14,14 +14,14 @@ __all__ = ["Answers"]
 
 
 @kernel
-def note(answer: IntArray, t: int, given: IntArray, samples: IntArray, playing: FloatArray) -> int:
+def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing: FloatArray) -> int:
     """Note first answers: ``samples`` is the round until then. Return how many replications still play."""
     left = 0
     for b in range(answer.size):
         if playing[b] > 0.0:
             samples[b] = t
             if answer[b] >= 0:
-                given[b], playing[b] = answer[b], 0.0
+                answers[b], playing[b] = answer[b], 0.0
         left += playing[b] > 0.0
     return left
 
@@ -40,7 +40,7 @@ class Answers:
         self._ask = method(agent, "answer")
         self._best, self._gap = method(environment, "best_action"), method(environment, "gap_of")
         self._n_arms = environment.problem.n_arms
-        self._given, self._samples = np.full(size, -1), np.zeros(size, dtype=np.int64)
+        self._answers, self._samples = np.full(size, -1), np.zeros(size, dtype=np.int64)
         self._playing, self._left = np.ones(size), size
         self._wrong = np.zeros(size, dtype=np.int64)
 
@@ -52,17 +52,17 @@ class Answers:
     def all_given(self, t: int) -> bool:
         """Ask the agent after round t; True once every replication has answered."""
         answer = self._ask()
-        if not isinstance(answer, np.ndarray) or answer.shape != self._given.shape or answer.dtype != np.int64:
-            raise PlayError(f"answer() must return int64 of shape {self._given.shape}: an arm, or -1 for undecided")
+        if not isinstance(answer, np.ndarray) or answer.shape != self._answers.shape or answer.dtype != np.int64:
+            raise PlayError(f"answer() must return int64 of shape {self._answers.shape}: an arm, or -1 for undecided")
         if answer.max() >= self._n_arms:
             raise PlayError(f"the agent's answer is arm {answer.max()}, expected -1..{self._n_arms - 1}")
-        left = note(answer, t, self._given, self._samples, self._playing)
+        left = note(answer, t, self._answers, self._samples, self._playing)
         if left < self._left and self._best is not None:  # judged by the arms of the round in which it was given
-            new = (self._samples == t) & (self._given >= 0)
+            new = (self._samples == t) & (self._answers >= 0)
             if self._gap is None:
-                self._wrong[new] = (self._given != self._best(t))[new]
+                self._wrong[new] = (self._answers != self._best(t))[new]
             else:  # any of several best arms is right
-                self._wrong[new] = self._gap(t, np.maximum(self._given, 0))[new] > 0.0
+                self._wrong[new] = self._gap(t, np.maximum(self._answers, 0))[new] > 0.0
         self._left = left
         return left == 0
 
@@ -77,5 +77,5 @@ class Answers:
 
     def log(self, t: int) -> dict[str, IntArray]:
         """Log columns as they are now, each (B,)."""
-        columns = {"samples": self._samples.copy(), "answer": self._given.copy()}
+        columns = {"samples": self._samples.copy(), "answer": self._answers.copy()}
         return columns if self._best is None else columns | {"wrong": self._wrong.copy()}

@@ -60,8 +60,8 @@ class Arrivals:
     @staticmethod
     def of(parameters: Mapping[str, Any]) -> Arrivals | None:
         """Those among the parameters of an environment; None if there are none."""
-        given = {one.name: parameters[one.name] for one in fields(Arrivals) if one.name in parameters}
-        return Arrivals(**given) if given else None
+        own = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
+        return Arrivals(**own) if own else None
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:

@@ -45,11 +45,11 @@ class Blocks:
     Args:
         size: Replications of a block.
         first: Number of the first replication, at which a block begins.
-        count: Number of replications, a multiple of the size.
+        replications: Their number, a multiple of the size.
     """
 
-    def __init__(self, size: int, first: int, count: int) -> None:
-        self._size, self._begun, self._blocks = size, first // size, count // size
+    def __init__(self, size: int, first: int, replications: int) -> None:
+        self._size, self._begun, self._blocks = size, first // size, replications // size
         self._added = 0
         self._sums: dict[str, tuple[tuple[int, ...], FloatArray, FloatArray, FloatArray]] = {}
 
@@ -61,39 +61,39 @@ class Blocks:
             rows = np.ascontiguousarray(values.reshape(-1, n), dtype=np.float64)
             if name not in self._sums:
                 lists = values.ndim > log["reward"].ndim  # of plays the mean is kept
-                kept = 1 if lists else sorted_of(self._size, len(rows))
+                n_sorted = 1 if lists else sorted_of(self._size, len(rows))
                 sums = np.zeros((2, len(rows), self._blocks))
-                self._sums[name] = values.shape[:-1], *sums, np.empty((len(rows), self._blocks, kept))
+                self._sums[name] = values.shape[:-1], *sums, np.empty((len(rows), self._blocks, n_sorted))
             _add(rows, self._added, self._size, *self._sums[name][1:])
         self._added += n
 
     def log(self) -> dict[str, Any]:
         """The columns of the blocks, each of shape (..., M): ``name``, ``name_sd`` and ``name_quantile``."""
         columns = {}
-        for name, (shape, total, squares, kept) in self._sums.items():
-            columns[name] = (kept[:, :, 0] + total / self._size).reshape(*shape, -1)
+        for name, (shape, total, squares, sample) in self._sums.items():
+            columns[name] = (sample[:, :, 0] + total / self._size).reshape(*shape, -1)
             if len(shape) == len(self._sums["reward"][0]):
                 variance = np.maximum(squares - total**2 / self._size, 0.0) / self._size
                 columns[f"{name}_sd"] = np.sqrt(variance).reshape(*shape, -1)
-                columns[f"{name}_quantile"] = self._quantiles(kept).reshape(*shape, -1)
+                columns[f"{name}_quantile"] = self._quantiles(sample).reshape(*shape, -1)
         return columns
 
-    def _quantiles(self, kept: FloatArray) -> FloatArray:
+    def _quantiles(self, sample: FloatArray) -> FloatArray:
         share = (self._begun + np.arange(self._blocks) + 0.5) * _GOLDEN % 1.0
-        rank = (share * kept.shape[2]).astype(np.int64)
-        quantiles: FloatArray = np.take_along_axis(np.sort(kept, axis=2), rank[None, :, None], axis=2)[:, :, 0]
+        rank = (share * sample.shape[2]).astype(np.int64)
+        quantiles: FloatArray = np.take_along_axis(np.sort(sample, axis=2), rank[None, :, None], axis=2)[:, :, 0]
         return quantiles
 
 
 @kernel
-def _add(values: FloatArray, added: int, size: int, total: FloatArray, squares: FloatArray, kept: FloatArray) -> None:
+def _add(values: FloatArray, added: int, size: int, total: FloatArray, squares: FloatArray, sample: FloatArray) -> None:
     """Add a batch (n, B) to the blocks (n, M), as differences from the first replication of each block."""
     for i in range(values.shape[0]):
         m, j = added // size, added % size
         for b in range(values.shape[1]):
-            if j < kept.shape[2]:
-                kept[i, m, j] = values[i, b]
-            apart = values[i, b] - kept[i, m, 0]
+            if j < sample.shape[2]:
+                sample[i, m, j] = values[i, b]
+            apart = values[i, b] - sample[i, m, 0]
             total[i, m] += apart
             squares[i, m] += apart * apart
             j += 1

@@ -65,15 +65,15 @@ class OptimiserAgent:
             raise UnsupportedProblem("looks for a point, and here are arms: play it on black_box")
         self._box, self._asked = problem.box, 0
         made = [type(self).make(problem.box.copy(), seed, **parameters) for seed in seeds_of(streams)]
-        self._optimisers = [one if hasattr(one, "ask") else _Called(one) for one in made]
-        self.needs_each_value = not all(hasattr(one, "ask") for one in made)
+        self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in made]
+        self.needs_each_value = not all(hasattr(search, "ask") for search in made)
         self.point = np.zeros((len(problem.box), streams.size))
         self._arm = np.zeros(streams.size, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Ask for the points of a round, once."""
         if t != self._asked:
-            self.point = np.stack([self._inside(one.ask()) for one in self._optimisers], axis=1)
+            self.point = np.stack([self._inside(optimiser.ask()) for optimiser in self._optimisers], axis=1)
             self._asked = t
         return self._arm
 

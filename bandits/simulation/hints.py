@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import math
 import sys
 import types
 import typing
@@ -13,17 +14,16 @@ from ..errors import BadParameter
 
 __all__ = ["coerced"]
 
+_WRONG = object()
+_WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
+
 
 def coerced(value: Any, hint: Any, where: str) -> Any:
     """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
-    options = _options(hint)
-    not_a_number = isinstance(value, float) and value != value
-    for option in () if not_a_number else options:
-        matches, converted = _match(value, option)
-        if matches:
-            return converted
-    wanted = " or ".join(_describe(option) for option in options)
-    raise BadParameter(f"{where} must be {wanted}, got {value!r}")
+    converted = _converted(value, hint)
+    if converted is _WRONG or (isinstance(value, float) and math.isnan(value)):
+        raise BadParameter(f"{where} must be {' or '.join(map(_describe, _options(hint)))}, got {value!r}")
+    return converted
 
 
 def _options(hint: Any) -> tuple[Any, ...]:
@@ -31,45 +31,31 @@ def _options(hint: Any) -> tuple[Any, ...]:
     return typing.get_args(hint) if union else (hint,)
 
 
-def _match(value: Any, hint: Any) -> tuple[bool, Any]:
+def _converted(value: Any, hint: Any) -> Any:
+    """The value as the first type of the hint that it fits, or `_WRONG`. Anything fits a hint of another kind."""
+    number, arguments = isinstance(value, int | float) and not isinstance(value, bool), typing.get_args(hint)
     if len(options := _options(hint)) > 1:
-        return next((m for option in options if (m := _match(value, option))[0]), (False, value))
-    number = isinstance(value, int | float) and not isinstance(value, bool)
-    if hint is Any or hint is inspect.Parameter.empty:
-        return True, value
-    if hint is None or hint is type(None):
-        return value is None, None
+        return next((fit for option in options if (fit := _converted(value, option)) is not _WRONG), _WRONG)
     if hint is float:
-        if isinstance(value, str) and value in ("inf", "-inf"):  # as `written` writes infinity
-            return True, float(value)
-        number = number and not (isinstance(value, int) and abs(value) > sys.float_info.max)
-        return number, float(value) if number else value
+        too_large = isinstance(value, int) and abs(value) > sys.float_info.max
+        return float(value) if (number and not too_large) or value in ("inf", "-inf") else _WRONG  # see `written`
     if hint is int:
-        whole = number and (isinstance(value, int) or value.is_integer())
-        return whole, int(value) if whole else value
-    if hint in (bool, str):
-        return isinstance(value, hint), value
-    arguments = typing.get_args(hint)
+        return int(value) if number and (isinstance(value, int) or value.is_integer()) else _WRONG
+    if hint in (bool, str, type(None)):
+        return value if isinstance(value, hint) else _WRONG
     if typing.get_origin(hint) is Literal:
-        return value in arguments, value
-    if _is_list(hint):
-        if not isinstance(value, list):
-            return False, value
-        matched = [_match(item, arguments[0] if arguments else Any) for item in value]
-        return all(ok for ok, _ in matched), [item for _, item in matched]
-    return True, value
+        return value if value in arguments else _WRONG
+    if not _is_list(hint):
+        return value
+    if not isinstance(value, list):
+        return _WRONG
+    items = [_converted(item, arguments[0] if arguments else Any) for item in value]
+    return _WRONG if _WRONG in items else items
 
 
 def _describe(hint: Any) -> str:
-    names = {
-        float: "a number",
-        int: "a whole number",
-        bool: "true or false",
-        str: "a word",
-        type(None): "null",
-    }
-    if hint in names:
-        return names[hint]
+    if hint in _WORDS:
+        return _WORDS[hint]
     if typing.get_origin(hint) is Literal:
         return "one of " + ", ".join(repr(option) for option in typing.get_args(hint))
     if typing.get_origin(hint) is None:

@@ -13,6 +13,7 @@ import math
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -34,31 +35,46 @@ class _Note(NamedTuple):
     value: Any
 
 
-class _Witness:
-    """Plays as the agent does, and notes what pairs of lanes see and do, in the order of the protocol.
+_Notes = dict[int, list[_Note]]  # by the first replication of a pair
 
-    Args:
-        agent: The agent.
-        pairs: The first lane of each pair.
+
+@dataclass
+class _Witness:
+    """Plays a batch as the agent does, and notes what pairs of replications see and do, in the order of the protocol.
+
+    Attributes:
+        first, size: First replication of the batch, and how many it has.
+        pairs: The first replication of each pair.
         apart: Give the agent copies, and a wrong regret.
         seconds: Time after which to end the play.
         rewards: Interval that holds the rewards, as the environment declares it; None for no such.
     """
 
-    def __init__(
-        self, agent: Agent, pairs: Sequence[int], apart: bool, seconds: float, rewards: tuple[float, float] | None
-    ) -> None:
-        self._agent, self._apart, self._end, self._rewards = agent, apart, time.monotonic() + seconds, rewards
-        self.notes: dict[int, list[_Note]] = {lane: [] for lane in pairs}
+    first: int
+    size: int
+    pairs: Sequence[int]
+    apart: bool = False
+    seconds: float = math.inf
+    rewards: tuple[float, float] | None = None
+
+    def watch(self, play: Play, rounds: int) -> _Notes:
+        """Play so many rounds, and return the notes."""
+        self._notes: _Notes = {pair: [] for pair in self.pairs}
+        with suppress(_Enough):
+            play(self.first, self.size, rounds, self._around)
+        return self._notes
+
+    def _around(self, agent: Agent) -> Agent:
+        self._agent, self._end = agent, time.monotonic() + self.seconds
         self._chooses_points = Abilities.of(agent).chooses_points
-        self._context: Any = None
+        return self
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Let the agent act."""
         if t > 1 and time.monotonic() > self._end:
             raise _Enough
         self._context = copy.copy(context)
-        return self._agent.act(t, copy.copy(context) if self._apart else context)
+        return self._agent.act(t, copy.copy(context) if self.apart else context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn.
@@ -66,8 +82,8 @@ class _Witness:
         Raises:
             PlayError: A reward is none that the environment declares.
         """
-        if self._rewards is not None:
-            low, high = self._rewards
+        if self.rewards is not None:
+            low, high = self.rewards
             slack = 1e-9 * max(1.0, abs(low), abs(high))
             outside = ~((feedback.reward >= low - slack) & (feedback.reward <= high + slack))  # also what is no number
             if outside.any():
@@ -79,14 +95,15 @@ class _Witness:
             self._note(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
         for what in ("reward", "regret", "observations"):
             self._note(t, what, getattr(feedback, what, None))
-        if self._apart:
+        if self.apart:
             feedback = copy.deepcopy(feedback)
             feedback.regret = 1.0 - feedback.regret  # not NaN: argmax takes it for the largest, often the best arm's
         self._agent.update(t, action, feedback)
 
     def _note(self, t: int, what: str, value: Any) -> None:
         if value is not None:
-            for lane, notes in self.notes.items():
+            for pair, notes in self._notes.items():
+                lane = pair - self.first
                 notes.append(_Note(t, what, value[..., lane : lane + 2].copy()))
 
 
@@ -110,18 +127,18 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
     size = min(max(replications, 4), 32)
     size += size == n_arms
     pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # on their own they stand elsewhere in the batch
-    together = _watch(play, 0, size, rounds, pairs, seconds=MOST_SECONDS, rewards=rewards)
+    together = _Witness(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards).watch(play, rounds)
     rounds = together[pairs[0]][-1].t
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
     if (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it is the best arm's mean minus that of the arm played")
     for first in pairs:
-        note = _difference(together, _watch(play, first, 2, rounds, [first], apart=True))
+        note = _difference(together, _Witness(first, 2, [first], apart=True).watch(play, rounds))
         if note is None:
             continue
-        if _difference(together, _watch(play, 0, size, rounds, pairs)):
+        if _difference(together, _Witness(0, size, pairs).watch(play, rounds)):
             cause = "random"
-        elif _difference(together, _watch(play, first, 2, rounds, [first])):
+        elif _difference(together, _Witness(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
             cause = "touched"
@@ -129,29 +146,7 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
         raise PlayError(f"replications {first}-{first + 1}, round {note.t}: {_explanation(cause, who)}", t=note.t)
 
 
-def _watch(
-    play: Play,
-    first: int,
-    size: int,
-    rounds: int,
-    pairs: Sequence[int],
-    apart: bool = False,
-    seconds: float = math.inf,
-    rewards: tuple[float, float] | None = None,
-) -> dict[int, list[_Note]]:
-    """Play a batch and return what pairs of replications, named by the first, saw and did."""
-    witnesses: list[_Witness] = []
-
-    def watched(agent: Agent) -> Agent:
-        witnesses.append(_Witness(agent, [pair - first for pair in pairs], apart, seconds, rewards))
-        return witnesses[0]
-
-    with suppress(_Enough):
-        play(first, size, rounds, watched)
-    return {first + lane: notes for lane, notes in witnesses[0].notes.items()}
-
-
-def _difference(notes: dict[int, list[_Note]], others: dict[int, list[_Note]]) -> _Note | None:
+def _difference(notes: _Notes, others: _Notes) -> _Note | None:
     """The first note in which another play of the same pairs differs."""
     both = (pair for first in others for pair in zip(notes[first], others[first], strict=False))
     return next((a for a, b in both if a[:2] != b[:2] or not _same(a.value, b.value)), None)

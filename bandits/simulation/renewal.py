@@ -37,9 +37,9 @@ class Renewal:
             raise UnsupportedProblem("cannot forget an arm that is replaced: play ucb1 or thompson_beta")
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)
         self._new: list[IntArray] = []
-        kept = list(leaves(agent))
-        self._arrays = [(leaf, leaf.value.copy()) for leaf in kept if isinstance(leaf.value, np.ndarray)]
-        self._numbers = [leaf for leaf in kept if leaf.holder is agent and isinstance(leaf.value, int | float)]
+        state = list(leaves(agent))
+        self._arrays = [(leaf, leaf.value.copy()) for leaf in state if isinstance(leaf.value, np.ndarray)]
+        self._numbers = [leaf for leaf in state if leaf.holder is agent and isinstance(leaf.value, int | float)]
 
     def replaced(self, arm: IntArray) -> None:
         """Note that an arm is new in each replication, none where ``arm`` (B,) is -1."""

@@ -171,23 +171,23 @@ class ScalarAgent:
         from numba import typeof, types
 
         act = self._loops.act_once
-        given = tuple(typeof(value) for value in (self._state[0], t, self._p, Draw(self._key, 0, t)))
-        act.compile(given)
-        returned = act.overloads[given].signature.return_type
+        arguments = tuple(typeof(value) for value in (self._state[0], t, self._p, Draw(self._key, 0, t)))
+        act.compile(arguments)
+        returned = act.overloads[arguments].signature.return_type
         if not isinstance(returned, types.Integer):
             code = act.py_func.__code__
             where = location_in(code.co_filename, code.co_firstlineno, code.co_name)
             raise TypeError(f"act returns {returned}, expected a whole number, the arm, in every case ({where})")
         self._returns_arms = True
 
-    def _run_plainly(self, name: str, given: Callable[[int], tuple[Any, ...]]) -> None:
+    def _run_plainly(self, name: str, arguments: Callable[[int], tuple[Any, ...]]) -> None:
         """Run a function that failed as plain Python, lane by lane: that raises an error with the index and the line.
 
         Where it does not, the compiler's error has to do.
         """
         with np.errstate(all="ignore"), suppress(ZeroDivisionError):  # a division by 0 is none where it is compiled
             for b in range(self._action.size):
-                self._functions[name](self._state[b], *given(b))
+                self._functions[name](self._state[b], *arguments(b))
 
 
 class _Loops(NamedTuple):
