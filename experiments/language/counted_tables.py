@@ -36,7 +36,7 @@ class Star:
         """So many texts, (count, 5)."""
         root = random.choice(_TOKENS, size=count, p=self._root)
         reached = [leaf[root].cumsum(1) < random.random(count)[:, None] for leaf in self._leaves]
-        return np.stack([root, *(np.minimum(one.sum(1), _TOKENS - 1) for one in reached)], axis=1)
+        return np.stack([root, *(np.minimum(level.sum(1), _TOKENS - 1) for level in reached)], axis=1)
 
 
 def surprise_of_tables(known: IntArray, new: IntArray, *, anchored: bool) -> float:

@@ -153,7 +153,7 @@ class MetaLoraText(ReadsText):
         choose, judge = (draw(passages, _ASKED, batch.noise("asked"))[0] for passages in asked)
         sizes = self._sizes(len(learn.subject))
         marks = draw_readers(batch.noise("readers"), len(subjects), len(learn.subject), sizes)
-        return [Likes(one, learn, ask) for one, ask in zip(marks, (choose, choose, judge), strict=True)]
+        return [Likes(mark, learn, ask) for mark, ask in zip(marks, (choose, choose, judge), strict=True)]
 
     def _sizes(self, everything: int) -> list[tuple[int, int]]:
         """How many readers there are of each group, and how much each has marked."""

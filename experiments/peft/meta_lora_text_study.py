@@ -15,9 +15,9 @@ from bandits.simulation.specs import Spec
 _PRETRAINED = {"retraining_rates": [3e-5, 1e-4], "rates": [1e-3, 3e-3]}
 
 
-def _study(given: Mapping[str, Any], **more: Any) -> NeuralExperiment:
+def _study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperiment:
     def of(method: str) -> Spec:
-        return trial("meta_lora_text", method=method, **given)
+        return trial("meta_lora_text", method=method, **parameters)
 
     return NeuralExperiment(
         name="meta_lora_text",

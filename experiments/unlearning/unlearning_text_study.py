@@ -45,10 +45,10 @@ _SMALL_PRETRAINED = {"steps": 3, "tries": 3, "kept": 6, "forgotten": 4, "trainin
 
 
 def _study(
-    given: Mapping[str, Any], replications: int, first: Sequence[str], small: Mapping[str, int], **more: Any
+    parameters: Mapping[str, Any], replications: int, first: Sequence[str], small: Mapping[str, int], **more: Any
 ) -> NeuralExperiment:
     def of(*methods: str) -> list[Spec]:
-        return [trial("unlearning_text", method=method, **given) for method in methods]
+        return [trial("unlearning_text", method=method, **parameters) for method in methods]
 
     return NeuralExperiment(
         name="unlearning_text",

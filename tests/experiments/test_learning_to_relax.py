@@ -52,8 +52,8 @@ def test_a_small_run_is_logged_and_drawn(tmp_path, monkeypatch, name, comparator
 
 def test_costs_are_drawn_where_some_are_logged_only(bandits):
     play("quickstart", "ucb1", horizon=50)
-    answer = bandits("plot", "RUN", "--kind", "cost")
-    assert (answer.code, "tunes a solver" in answer.err) == (2, True)
+    ran = bandits("plot", "RUN", "--kind", "cost")
+    assert (ran.code, "tunes a solver" in ran.err) == (2, True)
     assert "cost" not in bandits("plot", "RUN", "--kind", "all").out
 
 
@@ -69,7 +69,7 @@ def test_the_quick_size_of_the_misspecified_experiment_plays(tmp_path, monkeypat
 
 
 def test_an_omega_outside_its_range_is_one_line_and_exit_status_2(bandits):
-    answer = bandits("run", "learning_to_relax", "--smoke", "--set", "fixed_omega.omega=2.5")
-    assert answer.code == 2
-    assert "omega must lie in [0, 2), got 2.5" in " ".join(answer.err.split())
-    assert "Traceback" not in answer.err
+    ran = bandits("run", "learning_to_relax", "--smoke", "--set", "fixed_omega.omega=2.5")
+    assert ran.code == 2
+    assert "omega must lie in [0, 2), got 2.5" in " ".join(ran.err.split())
+    assert "Traceback" not in ran.err

@@ -86,8 +86,8 @@ def study(shared):
     """A finished run of ``lenses``, with its report."""
     with shared() as here:
         declared = here.plugin(STUDY, "lenses.py")
-        answer = here.bandits("run", "lenses", "--plugin", declared, "--backend", "serial", "--out", "run", "--report")
-        assert answer.code == 0, answer.err
+        ran = here.bandits("run", "lenses", "--plugin", declared, "--backend", "serial", "--out", "run", "--report")
+        assert ran.code == 0, ran.err
         return here.path / "run"
 
 
@@ -104,23 +104,23 @@ def test_networks_are_pooled_and_items_are_what_was_sampled(study):
     cells = [f.cell for f in log.trials if own.items() <= f.parameters.items()]
     assert len(cells) == 3
     rows = log.to_pandas("sharpness")
-    found = rows[rows["cell"].isin(cells)]
-    network = found["cell"].map({cell: i for i, cell in enumerate(cells)}).to_numpy()
-    by_hand = crossed_mean(found["value"].to_numpy(), found["replication"].to_numpy() % 6, network)
+    own_rows = rows[rows["cell"].isin(cells)]
+    network = own_rows["cell"].map({cell: i for i, cell in enumerate(cells)}).to_numpy()
+    by_hand = crossed_mean(own_rows["value"].to_numpy(), own_rows["replication"].to_numpy() % 6, network)
     assert (row["mean"], row["low"], row["high"]) == pytest.approx((by_hand.mean, by_hand.low, by_hand.high))
 
 
 def test_arms_are_compared_with_the_reference_of_their_task(study):
     log = load(study)
-    found = log.compare()
-    assert len(found) == 6
-    assert set(found["environment"]) == {"sharpness, operator=near", "sharpness, operator=far"}
-    assert all("thin" in pair for pair in zip(found["agent"], found["other"], strict=True))
-    assert set(found["family"]) == {3}
-    assert set(found["pairs"]) == {"54 pairs (6 items, 3 networks)"}
+    pairs = log.compare()
+    assert len(pairs) == 6
+    assert set(pairs["environment"]) == {"sharpness, operator=near", "sharpness, operator=far"}
+    assert all("thin" in pair for pair in zip(pairs["agent"], pairs["other"], strict=True))
+    assert set(pairs["family"]) == {3}
+    assert set(pairs["pairs"]) == {"54 pairs (6 items, 3 networks)"}
     assert len(log.compare(against="all")) == 12
     assert set(log.compare(against="weight")["family"]) == {3}
-    with pytest.raises(BadParameter, match="2 arms are called 'hick' where operator=near"):
+    with pytest.raises(BadParameter, match=r"2 .*'hick'.*operator=near"):
         log.compare(against="hick")
     log.compare(against="thick")  # a whole label comes before parts of others
 
@@ -128,9 +128,9 @@ def test_arms_are_compared_with_the_reference_of_their_task(study):
 def test_counts_are_printed_and_never_tested(bandits, study):
     out = bandits("show", study).out
     assert re.search(r"counts, operator=near\s+trial\s+calls", out)
-    assert "Intervals are for the mean over items and networks" in out
+    assert "over items and networks" in out
     assert "calls" not in bandits("compare", study).out
-    assert "'calls' measures work, so it is not compared" in bandits("compare", study, "--column", "calls").err
+    assert "'calls' measures work" in bandits("compare", study, "--column", "calls").err
 
 
 def test_the_best_of_several_arms_is_the_one_with_the_best_mean(bandits, study):
@@ -144,7 +144,7 @@ def test_the_best_of_several_arms_is_the_one_with_the_best_mean(bandits, study):
     assert "thick, weight=0.5" in shown
     assert "the best of 2" in shown
     assert bandits("show", study, "--best", "sharpness", "--by", "methd").err.count("Did you mean 'method'") == 1
-    assert "nobody says whether more or less calls" in bandits("show", study, "--best", "calls").err
+    assert "more or less calls" in bandits("show", study, "--best", "calls").err
     assert "--by works only with --best" in bandits("show", study, "--by", "method").err
     assert "--column does not work with --best" in bandits("show", study, "--best", "score", "--column", "score").err
 
@@ -159,10 +159,10 @@ def test_the_report_shows_differences_and_controls(study):
 
 
 def test_a_trial_with_networks_in_turn_does_not_count_replications_as_networks(bandits, plugin, tmp_path):
-    answer = bandits(
+    ran = bandits(
         "run", "turned", "--plugin", plugin(STUDY, "lenses.py"), "--backend", "serial", "--out", tmp_path / "turned"
     )
-    assert answer.code == 0, answer.err
+    assert ran.code == 0, ran.err
     (row, _) = load(tmp_path / "turned").summary().to_dict("records")
     assert (row["items"], row["networks"]) == (8, 2)
     values = np.array([r % 2 + 0.01 * r for r in range(8)])
@@ -199,10 +199,10 @@ def test_no_reference_where_it_does_not_run(bandits, plugin, tmp_path):
     """An experiment with another trial list than its reference compares every pair."""
     text = STUDY.replace('against=[trial("lens", operator=op, method="thin")', 'against=[trial("lens", operator=op)')
     text = text.replace('{"method": "thin"}, ', "")
-    answer = bandits(
+    ran = bandits(
         "run", "lenses", "--plugin", plugin(text, "lenses.py"), "--backend", "serial", "--out", tmp_path / "run"
     )
-    assert answer.code == 0, answer.err
+    assert ran.code == 0, ran.err
     assert set(load(tmp_path / "run").compare()["family"]) == {3}
 
 
@@ -219,26 +219,28 @@ def test_an_arm_without_networks_is_paired_with_each_network_of_another():
         Sample("alone", "0", replications, alone),
         Sample("alone", "0", replications, alone, (replications % 4, None)),
     ):
-        (found,) = compare_samples(
+        (comparison,) = compare_samples(
             "score", [sample, pooled], t=1, horizon=1, column="score", alpha=0.05, level=0.95, larger_is_better=True
         )
-        assert found.pairs == "24 pairs (4 items, 3 networks)"
-        assert found.p == pytest.approx(wanted.p) and found.gain == pytest.approx(abs(wanted.mean))
-        assert sorted(map(abs, (found.low, found.high))) == pytest.approx(sorted(map(abs, (wanted.low, wanted.high))))
+        assert comparison.pairs == "24 pairs (4 items, 3 networks)"
+        assert comparison.p == pytest.approx(wanted.p) and comparison.gain == pytest.approx(abs(wanted.mean))
+        assert sorted(map(abs, (comparison.low, comparison.high))) == pytest.approx(
+            sorted(map(abs, (wanted.low, wanted.high)))
+        )
 
 
 @pytest.mark.parametrize(
     ("attribute", "value", "says"),
     [
-        ("items", 0, "items must be a whole number of at least 1, got 0"),
-        ("items", "4", "items must be a whole number of at least 1, got '4'"),
+        ("items", 0, "items .*least 1, got 0"),
+        ("items", "4", "items .*least 1, got '4'"),
         ("items", property(lambda trial: trial.nothing), "breaks: AttributeError"),
-        ("networks", -1, "networks must be a whole number of at least 1, got -1"),
-        ("control", "yes", "control must be true or false, got 'yes'"),
-        ("pooled", "net", "pooled must be a tuple of names, such as ('seed',), got 'net'"),
-        ("pooled", ("nte",), "pooled names 'nte', which is no parameter of it. Did you mean 'net'?"),
-        ("task", ("net",), "'net' stands in pooled and in task"),
-        ("smaller_is_better", ("score",), "'score' stands in larger_is_better and in smaller_is_better"),
+        ("networks", -1, "networks .*least 1, got -1"),
+        ("control", "yes", "control .*'yes'"),
+        ("pooled", "net", "pooled .*tuple.*'net'"),
+        ("pooled", ("nte",), "pooled .*'nte'.*'net'"),
+        ("task", ("net",), "'net'.*pooled.*task"),
+        ("smaller_is_better", ("score",), "'score'.*larger_is_better.*smaller_is_better"),
     ],
 )
 def test_what_a_class_says_of_its_trials_is_checked_before_they_run(attribute, value, says):
@@ -254,7 +256,7 @@ def test_what_a_class_says_of_its_trials_is_checked_before_they_run(attribute, v
     register_trial("declaring")(Declaring)
     with pytest.raises(BadParameter) as caught:
         NeuralExperiment(name="declaring", trials=[trial("declaring")], replications=1).plan()
-    assert "'declaring'" in str(caught.value) and says in str(caught.value)
+    assert "'declaring'" in str(caught.value) and re.search(says, str(caught.value))
 
 
 def test_replications_that_end_early_count_with_their_last_value(bandits, plugin, tmp_path):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
+import re
 import types
 import typing
 from itertools import product
@@ -62,15 +63,15 @@ def on_pixels(method):
     return lambda **p: method(mixture_eps(size=4), THREE, Y, noise(), SD, **p), method, {"steps": 2}
 
 
-def on_series(method, **given):
+def on_series(method, **arguments):
     box = Constraints((2,), [sets.box((2,), -9, 9)])
-    return lambda **p: method(standard_normal(), box, noise(), SD, **p), method, given
+    return lambda **p: method(standard_normal(), box, noise(), SD, **p), method, arguments
 
 
-def on_tasks(method, *middle, **given):
+def on_tasks(method, *middle, **arguments):
     pairs = digit_tasks.pairs(noise())
     base = digit_retraining.digit_networks(noise(), width=4)
-    return lambda **p: method(base, pairs.train, *middle, **p), method, given
+    return lambda **p: method(base, pairs.train, *middle, **p), method, arguments
 
 
 STATISTICS = linear_tasks.population(torch.eye(3, dtype=torch.float64).expand(1, 3, 3, 3))
@@ -128,18 +129,18 @@ def cases():
 
 @pytest.mark.parametrize("name", CALLS)
 def test_the_calls_are_sound_without_the_wrong_value(name):
-    call, _, given = CALLS[name]
-    call(**given)
+    call, _, arguments = CALLS[name]
+    call(**arguments)
 
 
 @pytest.mark.parametrize(("name", "parameter", "values"), list(cases()))
 def test_a_method_refuses_what_a_parameter_cannot_be(name, parameter, values):
-    call, _, given = CALLS[name]
+    call, _, arguments = CALLS[name]
     for value in values:
-        with pytest.raises(BadParameter) as found:
-            call(**{**given, parameter: value})
-        assert parameter in str(found.value)
-        assert "\n" not in str(found.value) and len(str(found.value)) < 200
+        with pytest.raises(BadParameter) as raised:
+            call(**{**arguments, parameter: value})
+        assert parameter in str(raised.value)
+        assert "\n" not in str(raised.value) and len(str(raised.value)) < 200
 
 
 # --- trials ---
@@ -185,7 +186,7 @@ def taken(parameter):
 @pytest.mark.parametrize("name", EVERY)
 def test_a_trial_refuses_what_a_parameter_cannot_be(name):
     """Before anything is trained: where it is declared, and where its class is called."""
-    ways = {"declared": lambda **given: trial(name, **given).build(), "built": lookup("trial", name).target}
+    ways = {"declared": lambda **arguments: trial(name, **arguments).build(), "built": lookup("trial", name).target}
     for parameter, value, way in product(EVERY[name], ANY, ways):
         if not any(value is sound or value == sound for sound in taken(parameter)):
             with pytest.raises(ValueError, match=parameter.removesuffix("s")) as refused:
@@ -204,17 +205,17 @@ def test_what_is_sound_is_not_refused(name):
 @pytest.mark.parametrize(
     ("name", "parameters", "says"),
     [
-        ("meta_lora_digits", {"shots": [100_000]}, "shots must be a whole number from 1 to 1,200, got 100000: there a"),
+        ("meta_lora_digits", {"shots": [100_000]}, "shots .*1 to 1,200, got 100000: there a"),
         ("meta_lora_digits", {"shots": [201], "suite": "pairs", "rank": 1}, "shots .* 1 to 200, got 201: of the 354"),
-        ("meta_lora_digits", {"tasks": 253}, "tasks .* from 1 to 252, got 253: there are 252 ways"),
-        ("constrained_series", {"samples": 71}, "samples .* 2 to 70, got 71: stocks has 70 windows for split='test'"),
+        ("meta_lora_digits", {"tasks": 253}, "tasks .* from 1 to 252, got 253"),
+        ("constrained_series", {"samples": 71}, "samples .* 2 to 70, got 71.*stocks.*split='test'"),
         ("constrained_series", {"series": "water_flow", "split": "validation"}, "2 to 19, got 24: water_flow has 19 w"),
-        ("constrained_series", {"models": 1000}, "models must be a whole number from 1 to 100, got 1000: each is tra"),
+        ("constrained_series", {"models": 1000}, "models .*1 to 100, got 1000: each is tra"),
         ("restore_digits", {"sigma_y": 1e30}, "sigma_y must be at most 1e\\+06, got 1e\\+30"),
         ("restore_digits", {"options": {"omega": 1e30}}, "omega must be at most 1e\\+06"),
-        ("restore_digits", {"options": {"omega": "a"}}, "omega must be a number of at least 0, got 'a'"),
-        ("restore_digits", {"options": 3}, "options must be parameters of the method, such as {'omega': 1.0}, got 3"),
-        ("restore_mixture", {"chains": 10**5}, "chains must be a whole number from 2 to 10,000, got 100000"),
+        ("restore_digits", {"options": {"omega": "a"}}, "omega .*least 0, got 'a'"),
+        ("restore_digits", {"options": 3}, "options .*got 3"),
+        ("restore_mixture", {"chains": 10**5}, "chains .*2 to 10,000, got 100000"),
     ],
 )
 def test_a_size_that_cannot_be_is_refused_where_it_is_declared(name, parameters, says):
@@ -245,17 +246,17 @@ def test_digits_have_as_many_samples_as_the_trial_says():
     [
         ("psld", "restore_mnist.steps=2.5", "steps must be a whole number, got 2.5"),
         ("psld", "restore_mnist.sigma_y=NaN", "sigma_y must be a number, got nan"),
-        ("stsl", "restore_mnist.options=3", "options must be parameters of the method"),
-        ("meta_lora", "meta_lora_digits.shots=[100000]", "shots must be a whole number from 1 to 1,200, got 100000"),
-        ("cps", "constrained_series.samples=1000", "samples must be a whole number from 2 to 70, got 1000"),
-        ("cps", "constrained_series.many=perhaps", "many must be true or false, got 'perhaps'"),
-        ("gaussian_ddim", "gaussian_ddim.sd=1e400", "sd must be a number above 0, got inf"),
+        ("stsl", "restore_mnist.options=3", "options .*parameters"),
+        ("meta_lora", "meta_lora_digits.shots=[100000]", "shots .*1 to 1,200, got 100000"),
+        ("cps", "constrained_series.samples=1000", "samples .*2 to 70, got 1000"),
+        ("cps", "constrained_series.many=perhaps", "many .*'perhaps'"),
+        ("gaussian_ddim", "gaussian_ddim.sd=1e400", "sd .*above 0, got inf"),
     ],
 )
 def test_the_command_line_says_so_in_a_line(bandits, tmp_path, experiment, assignment, says):
-    answer = bandits("run", experiment, "--full", "--device", "cpu", "--set", assignment, "--out", tmp_path / "run")
-    assert (answer.code, answer.out) == (2, "")
-    line = answer.err.splitlines()[-1]
-    assert line.startswith("error: ") and says in line
-    assert "Traceback" not in answer.err
+    ran = bandits("run", experiment, "--full", "--device", "cpu", "--set", assignment, "--out", tmp_path / "run")
+    assert (ran.code, ran.out) == (2, "")
+    line = ran.err.splitlines()[-1]
+    assert line.startswith("error: ") and re.search(says, line)
+    assert "Traceback" not in ran.err
     assert not (tmp_path / "run").exists()

@@ -68,10 +68,22 @@ def test_a_run_gives_the_same_rows_whatever_batch_is_asked_for(bandits, plugin, 
 
     path, tables = plugin(DECLARED, "splits.py"), {}
     for size in SIZES:
-        place = tmp_path / f"by-{size}"
-        given = ("--plugin", path, "--device", "cpu", "--full", "--backend", "serial", "--batch", size, "--out", place)
-        assert bandits("run", "splits", *given).code == 0
-        frame = engine.load(place).to_pandas()
+        folder = tmp_path / f"by-{size}"
+        options = (
+            "--plugin",
+            path,
+            "--device",
+            "cpu",
+            "--full",
+            "--backend",
+            "serial",
+            "--batch",
+            size,
+            "--out",
+            folder,
+        )
+        assert bandits("run", "splits", *options).code == 0
+        frame = engine.load(folder).to_pandas()
         tables[size] = frame.sort_values(["trial", "replication", "step", "metric"], ignore_index=True)
     keys = ["trial", "replication", "step", "metric"]
     assert tables[3][keys].equals(tables[2][keys])

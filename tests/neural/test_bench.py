@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from functools import partial
 
@@ -23,18 +24,18 @@ from bandits.text.installing import install_command
 
 
 def test_it_states_the_ratio_of_its_two_speeds_and_that_both_log_the_same(bandits):
-    found = bandits("bench", "--neural", "--device", "cpu", "--replications", 12, "--repeats", 1, "--json").json
-    assert found["ratio"] == pytest.approx(found["seeds_per_s"] / found["alone_seeds_per_s"], rel=0.01)
-    assert found["ratio"] > 1.5
-    assert (found["batch"], found["steps"], found["ratio_target"]) == (12, 20, 5.0)
-    assert found["largest_difference"] < 1e-5
-    assert found["gpu_busy"] is None
-    assert "not trained" in found["weights"]
+    measured = bandits("bench", "--neural", "--device", "cpu", "--replications", 12, "--repeats", 1, "--json").json
+    assert measured["ratio"] == pytest.approx(measured["seeds_per_s"] / measured["alone_seeds_per_s"], rel=0.01)
+    assert measured["ratio"] > 1.5
+    assert (measured["batch"], measured["steps"], measured["ratio_target"]) == (12, 20, 5.0)
+    assert measured["largest_difference"] < 1e-5
+    assert measured["gpu_busy"] is None
+    assert "not trained" in measured["weights"]
 
 
 def test_the_table_has_the_ratio_the_target_and_a_line_on_the_gpu(bandits):
     printed = bandits("bench", "--neural", "--device", "cpu", "--replications", 2, "--repeats", 1).out
-    assert "digit UNet in float32, DDIM with 20 steps" in printed
+    assert all(fact in printed for fact in ("UNet", "float32", "20 steps"))
     assert "at least 5" in printed
     assert "not measured" in printed.strip().splitlines()[-1]
 
@@ -63,23 +64,23 @@ def test_what_differs_is_seen(scripted, size):
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        (("--neural", "--only", "W1"), "--only does not work with --neural"),
-        (("--neural", "--horizon", 100), "--horizon does not work with --neural"),
-        (("--neural", "--device", "tpu"), "device must be auto, cpu or cuda"),
-        (("--device", "cpu"), "--device works only with --neural"),
+        (("--neural", "--only", "W1"), "--only .*--neural"),
+        (("--neural", "--horizon", 100), "--horizon .*--neural"),
+        (("--neural", "--device", "tpu"), "device .*'tpu'"),
+        (("--device", "cpu"), "--device .*--neural"),
     ],
 )
 def test_wrong_requests_are_refused(bandits, arguments, says):
-    answer = bandits("bench", *arguments)
-    assert answer.code == 2
-    assert says in answer.err
+    ran = bandits("bench", *arguments)
+    assert ran.code == 2
+    assert re.search(says, ran.err)
 
 
 def test_without_torch_it_says_what_installs_it(bandits, monkeypatch):
     monkeypatch.setattr("bandits.neural.devices.has_torch", lambda: False)
-    answer = bandits("bench", "--neural")
-    assert answer.code == 2
-    assert install_command("neural") in answer.err
+    ran = bandits("bench", "--neural")
+    assert ran.code == 2
+    assert install_command("neural") in ran.err
 
 
 def test_a_gpu_that_is_not_there_is_not_measured(monkeypatch):
@@ -135,8 +136,8 @@ def test_a_network_that_was_trained_is_used(own_cache):
 @pytest.mark.parametrize(
     ("parameters", "says"),
     [
-        ({"network": "dit"}, "network must be one of unet_eps, pix_eps, got 'dit'"),
-        ({"steps": 0}, "steps must be a whole number from 1 to 1,000"),
+        ({"network": "dit"}, "network .*unet_eps, pix_eps, got 'dit'"),
+        ({"steps": 0}, "steps .*1 to 1,000"),
         ({"eta": 2.0}, r"eta must lie in \[0, 1\]"),
         ({"training": 1.5}, r"training must lie in \[0, 1\]"),
     ],

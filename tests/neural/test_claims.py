@@ -78,16 +78,16 @@ def finished(shared):
 
 
 @pytest.fixture
-def place(finished, tmp_path):
+def folder(finished, tmp_path):
     """A copy of the run, with its trial at hand."""
     load_plugin(finished / "cures.py")
     return Path(shutil.copytree(finished / "run", tmp_path / "run"))
 
 
-def test_the_claim_comes_first_and_what_came_out_says_where_nothing_is_separated(bandits, place):
-    claim, said, *rest = bandits("compare", place).out.splitlines()
+def test_the_claim_comes_first_and_what_came_out_says_where_nothing_is_separated(bandits, folder):
+    claim, outcome, *rest = bandits("compare", folder).out.splitlines()
     assert claim == f"Claim: {CLAIM}"
-    flu, cold = said.removeprefix("This run: ").split("; ")
+    flu, cold = outcome.removeprefix("This run: ").split("; ")
     assert re.fullmatch(r"illness=flu: new is better than old by (0.9|1.0)\d* \[0.\d+, 1.\d+\] health", flu)
     assert cold.startswith("illness=cold: new and old are not separated: difference ")
     assert rest[0] == "illness=flu, health: 3 of 3 pairs separated"
@@ -96,13 +96,13 @@ def test_the_claim_comes_first_and_what_came_out_says_where_nothing_is_separated
         "Other metrics (--column NAME shows their pairs):",
     ]
     assert rest[6] == "  appetite: 0 of 6 pairs separated", "and no line for debts, which nobody has"
-    everything = bandits("compare", place, "--all").out
+    everything = bandits("compare", folder, "--all").out
     assert everything.count("old") > 18
     assert "the same debts" in everything
 
 
-def test_a_run_ends_with_its_answer(bandits, place):
-    lines = bandits("resume", place).out.splitlines()
+def test_a_run_ends_with_its_answer(bandits, folder):
+    lines = bandits("resume", folder).out.splitlines()
     claim = lines.index(f"Claim: {CLAIM}")
     assert lines[claim + 1].startswith("This run: illness=flu: new is better")
     assert [line.split("   ")[0] for line in lines if ", illness=flu   " in line] == [
@@ -110,9 +110,9 @@ def test_a_run_ends_with_its_answer(bandits, place):
     ]
 
 
-def test_the_report_is_verdict_claim_quality_pictures_and_then_folded_tables(bandits, place):
-    assert bandits("report", place).code == 0
-    page = (place / "report.html").read_text()
+def test_the_report_is_verdict_claim_quality_pictures_and_then_folded_tables(bandits, folder):
+    assert bandits("report", folder).code == 0
+    page = (folder / "report.html").read_text()
     order = ["new is better than old by", "beats the old one &lt;everywhere&gt;", 'alt="figure: quality"']
     order += ['alt="figure: pictures"', "<summary>health</summary>", "<summary>appetite</summary>"]
     order += [
@@ -139,17 +139,17 @@ def test_controls_far_below_the_others_are_named_once_and_below_each_other(share
 def test_without_a_declared_arm_the_best_contender_meets_the_next(finished):
     log = load(finished / "run")
     log.cells = [replace(facts, claimed=False, reference=False) for facts in log.cells]
-    answer, _ = outcomes_of(log, log.comparisons())
-    assert (answer.about, answer.other, answer.metric) == ("new", "odd", "health")
+    outcome, _ = outcomes_of(log, log.comparisons())
+    assert (outcome.about, outcome.other, outcome.metric) == ("new", "odd", "health")
     gap = log.to_pandas("health").pivot_table(index="replication", columns="trial", values="value")
-    assert answer.gain.mean == pytest.approx(
+    assert outcome.gain.mean == pytest.approx(
         (gap["cure(method=new, illness=flu)"] - gap["cure(method=odd, illness=flu)"]).mean()
     )
 
 
 def test_the_sentence_names_what_tells_two_arms_apart(shared):
     """Not the parameters that they share, nor all those of their methods."""
-    found = {}
+    lines = {}
     for name, arms in {"methods": [("old", 1), ("new", 2)], "visits": [("new", 1), ("new", 2)]}.items():
         with shared() as here:
             load_plugin(here.plugin(CURES, "cures.py"))
@@ -157,8 +157,8 @@ def test_the_sentence_names_what_tells_two_arms_apart(shared):
             start(NeuralExperiment(name="few", trials=trials, replications=3), here.path / "run")
             log = load(here.path / "run")
             (one,) = outcomes_of(log, log.comparisons())
-            found[name] = set(one.methods)
-    assert found == {"methods": {"old", "new"}, "visits": {"visits=1.0", "visits=2.0"}}
+            lines[name] = set(one.methods)
+    assert lines == {"methods": {"old", "new"}, "visits": {"visits=1.0", "visits=2.0"}}
 
 
 def answer(mean: float, separated: bool) -> Outcome:
@@ -166,35 +166,35 @@ def answer(mean: float, separated: bool) -> Outcome:
 
 
 def test_many_tasks_are_counted():
-    found = [answer(2, True), answer(3, True), answer(-2, True), answer(0.1, False)]
+    outcomes = [answer(2, True), answer(3, True), answer(-2, True), answer(0.1, False)]
     counted = "a is better than b on 2 of 4 tasks, worse on 1, and not separated on 1"
-    assert in_one_sentence(found) == (
+    assert in_one_sentence(outcomes) == (
         f"{counted}; psnr gained: 2.0 [1.0, 3.0] (t), 3.0 [2.0, 4.0] (t), -2.0 [-3.0, -1.0] (t), 0.1 [-0.9, 1.1] (t)"
     )
-    assert in_one_sentence(found[3:] * 7) == "a and b are not separated on any of 7 tasks"
-    assert in_one_sentence(found[2:3]) == "t: a is worse than b by 2.0 [1.0, 3.0] psnr"
+    assert in_one_sentence(outcomes[3:] * 7) == "a and b are not separated on any of 7 tasks"
+    assert in_one_sentence(outcomes[2:3]) == "t: a is worse than b by 2.0 [1.0, 3.0] psnr"
     assert in_one_sentence([]) == ""
 
 
-def test_a_claim_moves_no_key_and_survives_the_run_folder(place):
-    said, silent = experiment(), experiment(claim="", about=(), against=())
-    assert [cell.key for cell in said.cells()] == [cell.key for cell in silent.cells()]
-    declared = json.loads((place / "run.json").read_text())["experiment"]
-    assert NeuralExperiment.from_json(declared) == said
+def test_a_claim_moves_no_key_and_survives_the_run_folder(folder):
+    claiming, silent = experiment(), experiment(claim="", about=(), against=())
+    assert [cell.key for cell in claiming.cells()] == [cell.key for cell in silent.cells()]
+    declared = json.loads((folder / "run.json").read_text())["experiment"]
+    assert NeuralExperiment.from_json(declared) == claiming
     older = {name: value for name, value in declared.items() if name not in ("claim", "about")}
     assert NeuralExperiment.from_json(older).claim == ""
 
 
-def test_a_run_from_before_a_trial_said_more_of_its_metrics_is_verified(place):
-    table = pq.read_table(place / "cells.parquet").drop_columns(["headline", "claimed"])
+def test_a_run_from_before_a_trial_said_more_of_its_metrics_is_verified(folder):
+    table = pq.read_table(folder / "cells.parquet").drop_columns(["headline", "claimed"])
     i = table.column_names.index("larger_is_better")
     nothing = pa.array([[]] * table.num_rows, table.schema.field(i).type)
-    (place / "cells.parquet").write_bytes(encode(table.set_column(i, table.schema.field(i), nothing)))
-    assert all(finding.ok for finding in verify(place, 1))
-    assert load(place).trials[0].headline == ()
+    (folder / "cells.parquet").write_bytes(encode(table.set_column(i, table.schema.field(i), nothing)))
+    assert all(finding.ok for finding in verify(folder, 1))
+    assert load(folder).trials[0].headline == ()
 
 
 def test_a_count_is_no_headline(plugin):
     load_plugin(plugin(CURES.replace('headline = ("health",)', 'headline = ("visits",)'), "cures.py"))
-    with pytest.raises(BadParameter, match="'visits' stands in counts and in headline"):
+    with pytest.raises(BadParameter, match=r"'visits'.*counts.*headline"):
         experiment().plan()

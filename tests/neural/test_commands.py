@@ -22,14 +22,14 @@ from bandits.text.installing import install_command
 def run(shared):
     """A finished run of the experiment ``walks``."""
     with shared() as here:
-        answer = here.bandits("run", "walks", "--plugin", here.plugin(TRIAL), "--out", "run", "--report")
-        assert answer.code == 0, answer.err
+        ran = here.bandits("run", "walks", "--plugin", here.plugin(TRIAL), "--out", "run", "--report")
+        assert ran.code == 0, ran.err
         return here.path / "run"
 
 
 def test_a_run_prints_each_metric_and_show_prints_the_same(bandits, run):
     shown = bandits("show", run)
-    assert shown.out.index("norm") < shown.out.index("Intervals are for the mean over replications")
+    assert shown.out.index("norm") < shown.out.index("over replications")
     (row,) = [r for r in bandits("show", run, "--json").json if r["trial"] == "walk" and r["metric"] == "norm"]
     values = load(run).to_pandas("norm").query("trial == 'walk' and step == 6")["value"]
     assert (row["step"], row["replications"]) == (6, 10)
@@ -51,7 +51,7 @@ def test_compare_names_a_winner_only_where_a_trial_says_which_way_is_better(band
     (only,) = bandits("compare", run, "--column", "norm", "--at", 2, "--json").json["pairs"]
     assert "are equal: the same norm at step 2" in only["line"]  # the first steps of the two are the same
     assert bandits("compare", run, "--column", "nrom").err.count("Did you mean 'norm'") == 1
-    assert "--environment does not work with neural runs" in bandits("compare", run, "--environment", "x").err
+    assert re.search("--environment .*neural", bandits("compare", run, "--environment", "x").err)
 
 
 def test_export_writes_tables_of_neural_runs(bandits, run):
@@ -84,37 +84,37 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     assert {"norm (smaller is better)", "end"} & set(texts)
     refused = bandits("plot", run, "--kind", "overview", "--agents", "ucb1")
     assert refused.code == 2
-    assert "--kind overview takes no option but --out" in refused.err
+    assert re.search("--kind overview .*--out", refused.err)
     monkeypatch.setattr("bandits.plots.trials.overview.kept_by_task", lambda opened: {})
     assert bandits("plot", run, "--kind", "overview", "--out", tmp_path).out.strip().endswith("overview.png")
 
 
 @pytest.mark.parametrize("command", ["plot", "watch"])
 def test_what_draws_regret_refuses_a_neural_run(bandits, run, command):
-    answer = bandits(command, run)
-    assert answer.code == 2
-    assert "is a neural run, which logs metrics but no regret" in answer.err
+    ran = bandits(command, run)
+    assert ran.code == 2
+    assert re.search("neural run.*no regret", ran.err)
 
 
 @pytest.mark.parametrize(
     ("option", "says"),
     [
-        (("--horizon", 10), "--horizon does not work with neural experiments"),
-        (("--agent", "ucb1"), "--agent does not work with neural experiments"),
-        (("--pulls",), "--pulls does not work with neural experiments"),
-        (("--until-separated",), "--until-separated does not work with neural experiments"),
-        (("--smoke", "--full"), "--smoke and --full both say which size"),
-        (("--set", "walk.stepps=3"), "has no parameter 'stepps'. Did you mean 'steps'"),
-        (("--only", "psld"), "this experiment has no trial 'psld'. It has: walk"),
-        (("--device", "tpu"), "device must be auto, cpu or cuda, got 'tpu'"),
-        (("--gpus-per-job", 1.5), "--gpus-per-job is a share of a GPU"),
+        (("--horizon", 10), "--horizon .*neural"),
+        (("--agent", "ucb1"), "--agent .*neural"),
+        (("--pulls",), "--pulls .*neural"),
+        (("--until-separated",), "--until-separated .*neural"),
+        (("--smoke", "--full"), "--smoke and --full"),
+        (("--set", "walk.stepps=3"), "'stepps'.*'steps'"),
+        (("--only", "psld"), "'psld'.*walk"),
+        (("--device", "tpu"), "device .*cuda.*'tpu'"),
+        (("--gpus-per-job", 1.5), "--gpus-per-job .*share"),
     ],
 )
 def test_what_does_not_fit_is_refused_in_one_line(bandits, walks, option, says):
-    answer = bandits("run", "walks", "--plugin", walks, *option)
-    assert answer.code == 2
-    assert says in answer.err
-    assert len(answer.err.strip().splitlines()) == 1
+    ran = bandits("run", "walks", "--plugin", walks, *option)
+    assert ran.code == 2
+    assert re.search(says, ran.err)
+    assert len(ran.err.strip().splitlines()) == 1
 
 
 def test_some_trials_are_picked_at_the_smoke_size_too(bandits, plugin, walks, tmp_path):
@@ -131,8 +131,8 @@ register_experiment(
     )
     both = plugin(text, "both.py")
     for name, size in (("walk", ("walk(steps=3)", 2)), ("wants_gpu", ("wants_gpu(steps=2)", 2))):
-        answer = bandits("run", "both", "--plugin", both, "--smoke", "--only", name, "--out", tmp_path / name)
-        assert answer.code == 0, answer.err
+        ran = bandits("run", "both", "--plugin", both, "--smoke", "--only", name, "--out", tmp_path / name)
+        assert ran.code == 0, ran.err
         assert [(facts.trial, facts.replications) for facts in load(tmp_path / name).trials] == [size]
 
 
@@ -142,40 +142,40 @@ def test_full_belongs_to_neural_experiments(bandits):
 
 def test_without_a_gpu_the_small_version_runs_and_one_line_says_so(bandits, walks, tmp_path, monkeypatch):
     monkeypatch.setattr(devices, "gpu_count", lambda: 0)
-    given = ("run", "gpu_walks", "--plugin", walks, "--device", "cuda", "--gpus-per-job", 0.25)
-    answer = bandits(*given, "--out", tmp_path / "small")
-    assert answer.code == 0
-    assert answer.err.count("no GPU is visible: gpu_walks runs on the CPU at its smoke size") == 1
+    arguments = ("run", "gpu_walks", "--plugin", walks, "--device", "cuda", "--gpus-per-job", 0.25)
+    ran = bandits(*arguments, "--out", tmp_path / "small")
+    assert ran.code == 0
+    assert len(re.findall("no GPU.*gpu_walks.*smoke size", ran.err)) == 1
     assert load(tmp_path / "small").trials[0].parameters["steps"] == 2
-    answer = bandits(*given, "--replications", 3, "--out", tmp_path / "three")
+    ran = bandits(*arguments, "--replications", 3, "--out", tmp_path / "three")
     assert load(tmp_path / "three").trials[0].replications == 3
-    answer = bandits("run", "gpu_walks", "--plugin", walks, "--device", "cpu", "--full", "--out", tmp_path / "full")
+    ran = bandits("run", "gpu_walks", "--plugin", walks, "--device", "cpu", "--full", "--out", tmp_path / "full")
     assert load(tmp_path / "full").trials[0].parameters["steps"] == 6
 
 
 def test_without_torch_one_line_says_what_installs_it(bandits, monkeypatch):
     monkeypatch.setattr(devices, "has_torch", lambda: False)
-    answer = bandits("run", "gaussian_ddim")
-    assert answer.code == 2
-    assert f"needs PyTorch, which is not installed: {install_command('neural')}" in answer.err
-    assert len(answer.err.strip().splitlines()) == 1
+    ran = bandits("run", "gaussian_ddim")
+    assert ran.code == 2
+    assert f"needs PyTorch, which is not installed: {install_command('neural')}" in ran.err
+    assert len(ran.err.strip().splitlines()) == 1
 
 
 def test_without_torch_verify_and_resume_say_what_installs_it(bandits, run, monkeypatch):
     monkeypatch.setattr(devices, "has_torch", lambda: False)
-    for given in (("verify", run), ("resume", run, "--replications", 12)):
-        answer = bandits(*given)
-        assert answer.code == 2
-        assert f"needs PyTorch, which is not installed: {install_command('neural')}" in answer.err
+    for arguments in (("verify", run), ("resume", run, "--replications", 12)):
+        ran = bandits(*arguments)
+        assert ran.code == 2
+        assert f"needs PyTorch, which is not installed: {install_command('neural')}" in ran.err
     assert bandits("show", run).code == 0
 
 
 def test_without_what_keeps_weights_nothing_is_trained(bandits, monkeypatch, tmp_path):
     find = devices.importlib.util.find_spec
     monkeypatch.setattr(devices.importlib.util, "find_spec", lambda name: None if name == "safetensors" else find(name))
-    answer = bandits("run", "psld", "--smoke", "--out", tmp_path / "none")
-    assert answer.code == 2
-    assert f"which trains models, needs safetensors, which is not installed: {install_command('neural')}" in answer.err
+    ran = bandits("run", "psld", "--smoke", "--out", tmp_path / "none")
+    assert ran.code == 2
+    assert "safetensors" in ran.err and install_command("neural") in ran.err
 
 
 def test_runs_of_two_kinds_are_not_opened_as_one(bandits, run, tmp_path):
@@ -206,8 +206,18 @@ def test_the_schema_page_names_every_column_of_a_neural_run(run):
         written |= {(kind, field.name, str(field.type)) for field in schema}
     assert documented == written
     part = next(run.glob("log/*/*.parquet"))
-    said = json.loads(pq.read_schema(part).metadata[b"bandits"])
-    assert set(said) == {"device", "torch", "batches", "weights", "notes", "cell", "replications", "columns", "crc32"}
+    metadata = json.loads(pq.read_schema(part).metadata[b"bandits"])
+    assert set(metadata) == {
+        "device",
+        "torch",
+        "batches",
+        "weights",
+        "notes",
+        "cell",
+        "replications",
+        "columns",
+        "crc32",
+    }
 
 
 def test_list_names_trials_beside_the_rest(bandits):

@@ -53,9 +53,9 @@ def test_a_gpu_logs_and_keeps_what_the_cpu_does(spec):
 @pytest.mark.parametrize("name", RECIPES)
 def test_every_recipe_trains_on_a_gpu(name):
     changes = {"steps": 5} | ({"codec_steps": 3} if "codec_steps" in RECIPES[name].settings else {})
-    found = trained(name, 1, torch.device(GPU, 0), **changes)
-    assert found.facts["device"] == GPU
-    assert all(tensor.isfinite().all() for tensor in found.model.state_dict().values())
+    on_gpu = trained(name, 1, torch.device(GPU, 0), **changes)
+    assert on_gpu.facts["device"] == GPU
+    assert all(tensor.isfinite().all() for tensor in on_gpu.model.state_dict().values())
 
 
 def test_draws_are_the_cpus_to_the_bit():
@@ -128,8 +128,8 @@ def test_a_batch_that_does_not_fit_into_its_share_is_halved_until_it_does(plugin
 
 
 def test_the_gpu_is_busy_while_the_unet_samples():
-    found = measure_neural(device=GPU, repeats=1)
-    if found["gpu_busy"] is None:
-        pytest.skip(found["gpu_note"])
-    assert found["gpu_busy"] >= BUSY_TARGET
-    assert found["ratio"] >= found["ratio_target"]
+    measured = measure_neural(device=GPU, repeats=1)
+    if measured["gpu_busy"] is None:
+        pytest.skip(measured["gpu_note"])
+    assert measured["gpu_busy"] >= BUSY_TARGET
+    assert measured["ratio"] >= measured["ratio_target"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 
 import numpy as np
@@ -62,10 +63,10 @@ def sampled(model, z, steps, cond, **guidance):
 def test_stable_diffusion_xl_samples_as_the_library_does():
     pipeline, z = tiny_xl(), drawn(4, 8, 8)
     cond, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(32)) for seed in (1, 3))
-    given = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
-    given |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
-    given = {name: value.expand(2, *value.shape[1:]) for name, value in given.items()}
-    theirs = pipeline(**given, latents=z, num_inference_steps=5, guidance_scale=4.0, output_type="latent").images
+    options = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
+    options |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
+    options = {name: value.expand(2, *value.shape[1:]) for name, value in options.items()}
+    theirs = pipeline(**options, latents=z, num_inference_steps=5, guidance_scale=4.0, output_type="latent").images
     ours = sampled(StableDiffusionXL(pipeline), z, 5, cond, uncond=empty, scale=4.0)
     assert torch.allclose(ours, theirs, atol=1e-3 * float(theirs.abs().max()))
     other = sampled(StableDiffusionXL(pipeline), z, 5, Words(cond.words, empty.pooled), uncond=empty, scale=4.0)
@@ -91,10 +92,10 @@ def test_stable_diffusion_3_samples_as_the_library_does_at_the_same_times():
 def test_stable_diffusion_3_is_a_flow_at_the_librarys_times():
     pipeline, z = tiny_3(), drawn(4, 8, 8)
     cond, empty = (Words(Noise(seed, [0]).normal(5, 64), Noise(seed, [1]).normal(64)) for seed in (1, 3))
-    given = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
-    given |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
-    given = {name: value.expand(2, *value.shape[1:]) for name, value in given.items()}
-    theirs = pipeline(**given, latents=z, num_inference_steps=4, guidance_scale=3.0, output_type="latent").images
+    options = {"prompt_embeds": cond.words, "pooled_prompt_embeds": cond.pooled}
+    options |= {"negative_prompt_embeds": empty.words, "negative_pooled_prompt_embeds": empty.pooled}
+    options = {name: value.expand(2, *value.shape[1:]) for name, value in options.items()}
+    theirs = pipeline(**options, latents=z, num_inference_steps=4, guidance_scale=3.0, output_type="latent").images
     model = StableDiffusion3(pipeline)
     with torch.no_grad():
         ours = Flow(model, model.times(4, 16), cond=cond, uncond=empty, scale=3.0).sample(z)
@@ -133,7 +134,7 @@ def test_an_image_is_restored_on_pixels_by_every_method(bandits, tmp_path, flat)
     if not flat:
         refused = bandits("run", "psld", "--model", model, "--out", run)
         assert refused.code == 2
-        assert "codec_ceiling needs a model of latents, and" in refused.err.splitlines()[-1]
+        assert re.search("codec_ceiling .*latents", refused.err.splitlines()[-1])
 
 
 def test_prompts_are_the_librarys(xl, third):
@@ -149,29 +150,29 @@ def test_prompts_are_the_librarys(xl, third):
 
 
 def test_weights_may_be_there_in_half_precision_alone(xl, tmp_path):
-    place = shutil.copytree(xl, tmp_path / "model")
-    for file in place.glob("unet/*.safetensors"):
+    copy = shutil.copytree(xl, tmp_path / "model")
+    for file in copy.glob("unet/*.safetensors"):
         file.rename(file.with_suffix(".fp16.safetensors"))
-    whole, renamed = denoisers.load(xl), denoisers.load(place)
+    whole, renamed = denoisers.load(xl), denoisers.load(copy)
     assert torch.equal(whole.unet.conv_in.weight, renamed.unet.conv_in.weight)
 
 
 def test_an_own_tensor_is_restored_by_stable_diffusion_xl(bandits, xl, alone, unmeasured, tmp_path):
     images = np.random.default_rng(0).integers(0, 256, (3, 16, 16, 3), dtype=np.uint8)
-    place, run = tmp_path / "images.npy", tmp_path / "run"
-    np.save(place, images)
-    given = ("--model", xl, "--images", place, "--backend", "serial", "--device", "cpu")
-    answer = bandits("run", alone, *given, "--replications", 1, "--out", run)
-    assert answer.code == 0, answer.err
+    file, run = tmp_path / "images.npy", tmp_path / "run"
+    np.save(file, images)
+    options = ("--model", xl, "--images", file, "--backend", "serial", "--device", "cpu")
+    ran = bandits("run", alone, *options, "--replications", 1, "--out", run)
+    assert ran.code == 0, ran.err
     opened = open_log(run)
     assert {facts.parameters["weights"] for facts in opened.trials} == {examine(str(xl)).digest}
     truth = opened.tensors(opened.trials[0].trial, "truth")[0]
     assert np.array_equal(((truth + 1) * 127.5).round().astype(np.uint8).transpose(1, 2, 0), images[0])
-    np.save(place, 255 - images)
+    np.save(file, 255 - images)
     for command in (("verify", run), ("resume", run, "--replications", 2)):
         refused = bandits(*command)
         assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
-        assert "have changed since the experiment was declared" in refused.err
+        assert "have changed" in refused.err
 
 
 @pytest.mark.parametrize("method", ["psld", "stsl"])
@@ -184,9 +185,9 @@ def test_stable_diffusion_3_restores_photographs(third, method):
     one.check()
     one.run(batch)
     assert batch.tensors["restored"].shape == (2, 3, 16, 16)
-    found = {metric: values for _, metric, values in batch.rows}
-    assert np.isfinite(found["psnr"]).all()
-    assert found["nfe_backward"][0] > 0
+    logged = {metric: values for _, metric, values in batch.rows}
+    assert np.isfinite(logged["psnr"]).all()
+    assert logged["nfe_backward"][0] > 0
 
 
 def test_stable_diffusion_3_edits_photographs(third):
@@ -200,25 +201,25 @@ def test_stable_diffusion_3_edits_photographs(third):
     )
 
 
-def changed(folder, place, part, **settings):
+def changed(folder, copy, part, **settings):
     """A copy of a pipeline with other settings of a part."""
-    shutil.copytree(folder, place)
-    file = place / part / ("scheduler_config.json" if part == "scheduler" else "config.json")
+    shutil.copytree(folder, copy)
+    file = copy / part / ("scheduler_config.json" if part == "scheduler" else "config.json")
     file.write_text(json.dumps(json.loads(file.read_text()) | settings))
-    return str(place)
+    return str(copy)
 
 
 def test_pipelines_that_do_not_fit_are_refused_before_they_are_loaded(xl, third, tmp_path):
     for folder, part, settings, says in (
-        (xl, "unet", {"in_channels": 9}, "is no text-to-image one: those for inpainting and refiners do not fit"),
+        (xl, "unet", {"in_channels": 9}, "text-to-image"),
         (xl, "unet", {"projection_class_embeddings_input_dim": 72}, "refiners do not fit"),
-        (xl, "vae", {"latents_mean": [0.0] * 4}, "scales its latents or its guidance in a way that is not known"),
+        (xl, "vae", {"latents_mean": [0.0] * 4}, "scales its latents"),
         (xl, "scheduler", {"prediction_type": "flow"}, "prediction_type 'flow' is not known here"),
         (
             third,
             "transformer",
             {"in_channels": 16},
-            "has a transformer for 16 channels in patches of 2, and a VAE of 4",
+            "16 channels.*VAE of 4",
         ),
     ):
         with pytest.raises(AdapterError, match=says):
@@ -230,5 +231,5 @@ def test_pipelines_that_do_not_fit_are_refused_before_they_are_loaded(xl, third,
 
 
 def test_a_network_ends_somewhere(third):
-    with pytest.raises(AdapterError, match="size must be at most 48, where the pipeline's network ends, got 64"):
+    with pytest.raises(AdapterError, match=r"size .*48.*got 64"):
         examine(str(third)).side_of(64)

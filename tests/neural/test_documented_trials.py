@@ -31,10 +31,10 @@ def test_a_trial_around_a_pipeline_of_diffusers(ran, pipeline):
     settings = {"model": str(pipeline), "steps": 2, "prompt": "abc"}
     log = ran("guided.py", *(trial("guided", weight=weight, **settings) for weight in (1.0, 3.0)), replications=3)
     assert (log.summary()["replications"] == 3).all()
-    (found, other) = (log.kept(facts)["image"] for facts in log.trials)
-    assert found[0].shape == (3, 16, 16)
-    assert not (found[0] == found[1]).all(), "each replication begins with noise of its own"
-    assert not (found[0] == other[0]).all()
+    (images, other) = (log.kept(facts)["image"] for facts in log.trials)
+    assert images[0].shape == (3, 16, 16)
+    assert not (images[0] == images[1]).all(), "each replication begins with noise of its own"
+    assert not (images[0] == other[0]).all()
 
 
 def test_a_trial_that_trains_an_adapter(ran):

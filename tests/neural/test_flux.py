@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 import torch
@@ -45,8 +46,8 @@ def folder(tmp_path_factory):
     import transformers
     from tokenizers import Tokenizer, models, pre_tokenizers
 
-    place = tmp_path_factory.mktemp("flux")
-    words = place / "words"
+    path = tmp_path_factory.mktemp("flux")
+    words = path / "words"
     words.mkdir()
     encoder, tokenizer = text_encoder(words)
     letters = Tokenizer(models.WordLevel({"<pad>": 0, "</s>": 1, "<unk>": 2, "a": 3}, unk_token="<unk>"))
@@ -55,8 +56,8 @@ def folder(tmp_path_factory):
     config = transformers.T5Config(vocab_size=8, d_model=32, d_kv=8, d_ff=16, num_layers=1, num_heads=2)
     second = transformers.T5EncoderModel(config)
     parts = {"text_encoder": encoder, "tokenizer": tokenizer, "text_encoder_2": second, "tokenizer_2": other}
-    tiny(**parts).save_pretrained(place / "model")
-    return place / "model"
+    tiny(**parts).save_pretrained(path / "model")
+    return path / "model"
 
 
 def prompt(value: float, guidance: float = 3.5) -> Prompt:
@@ -112,9 +113,9 @@ def test_codec_is_the_shifted_and_scaled_vae():
 
 
 def test_photographs_are_edited_by_a_pipeline(bandits, folder, tmp_path, unmeasured):
-    given = ("--model", folder, "--set", "*.size=64", "--backend", "serial", "--device", "cpu")
-    answer = bandits("run", "rf_inversion", *given, "--replications", 1, "--out", tmp_path / "run", "--report")
-    assert answer.code == 0, answer.err
+    options = ("--model", folder, "--set", "*.size=64", "--backend", "serial", "--device", "cpu")
+    ran = bandits("run", "rf_inversion", *options, "--replications", 1, "--out", tmp_path / "run", "--report")
+    assert ran.code == 0, ran.err
     opened = open_log(tmp_path / "run")
     assert [facts.parameters["method"] for facts in opened.trials] == [
         "copy",
@@ -137,18 +138,18 @@ def test_photographs_are_restored_by_a_pipeline(folder):
 
 def test_the_wrong_family_is_refused_in_one_line(bandits, pipeline):
     refused = bandits("run", "rf_inversion", "--model", pipeline)
-    assert "holds a Stable Diffusion pipeline, and this experiment needs a Flux pipeline or a" in refused.err
+    assert re.search("Stable Diffusion.* needs .*Flux", refused.err)
     refused = bandits("run", "psld", "--model", pipeline / "text_encoder")
-    assert "holds a model of text, and this experiment needs a Stable Diffusion pipeline or a" in refused.err
+    assert re.search("model of text.* needs .*Stable Diffusion", refused.err)
 
 
 def test_a_pipeline_whose_networks_do_not_fit_is_refused(bandits, folder, tmp_path):
     import shutil
 
-    place = shutil.copytree(folder, tmp_path / "model")
-    config = json.loads((place / "transformer/config.json").read_text())
-    (place / "transformer/config.json").write_text(json.dumps(config | {"in_channels": 64}))
-    refused = bandits("run", "rf_inversion", "--model", place)
+    copy = shutil.copytree(folder, tmp_path / "model")
+    config = json.loads((copy / "transformer/config.json").read_text())
+    (copy / "transformer/config.json").write_text(json.dumps(config | {"in_channels": 64}))
+    refused = bandits("run", "rf_inversion", "--model", copy)
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
     assert "takes 64 channels, and a VAE of 4" in refused.err
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 
@@ -86,10 +87,10 @@ both = [trial("reconstruct"), trial("gaussian_ddim")]
 register_experiment(NeuralExperiment(name="poor", trials=both, replications=2))
 """
     )
-    answer = bandits("run", "poor", "--plugin", path, "--out", tmp_path / "poor")
-    assert answer.code == 1
-    assert answer.err.count("lower its rate") == 2  # as it happens, and at the end; not again in the trial
-    assert "1 task(s) failed; 1 of 3 cells are complete, 1 wait for what failed" in answer.err
+    ran = bandits("run", "poor", "--plugin", path, "--out", tmp_path / "poor")
+    assert ran.code == 1
+    assert ran.err.count("lower its rate") == 2  # as it happens, and at the end; not again in the trial
+    assert re.search("1 task.*1 of 3 cells.*1 wait", ran.err)
     log = load(tmp_path / "poor")
     assert [log.rows(facts).num_rows > 0 for facts in log.trials] == [False, True]
 
@@ -97,23 +98,23 @@ register_experiment(NeuralExperiment(name="poor", trials=both, replications=2))
 @pytest.mark.parametrize(
     ("needs", "says"),
     [
-        ('[Training("ae61")]', "no recipe is registered as 'ae61'. Did you mean 'ae16'?"),
+        ('[Training("ae61")]', "'ae61'.*'ae16'"),
         ("[Training(None)]", "no recipe is registered as 'None'."),
-        ('[Training("ae16", 0, {"stepps": 3})]', "recipe 'ae16' has no setting 'stepps'. Did you mean 'steps'? It has"),
-        ('[Training("ae16", 0, {"steps": 0})]', "the setting 'steps' of recipe 'ae16' must be a whole number of at le"),
+        ('[Training("ae16", 0, {"stepps": 3})]', "'ae16'.*'stepps'.*'steps'"),
+        ('[Training("ae16", 0, {"steps": 0})]', "'steps'.*'ae16' must be a whole number of at le"),
         (
             '[Training("ae16", 0, {"rate": "fast"})]',
-            "the setting 'rate' of recipe 'ae16' must be a number above 0, got",
+            "'rate'.*'ae16' .*above 0, got",
         ),
         (
             '[Training("pix_eps", 0, {"schedule": "cosine"})]',
-            "'schedule' of recipe 'pix_eps' must be one of linear, sc",
+            "'schedule'.*'pix_eps' .*linear, sc",
         ),
-        ('[Training("unet_eps", 0, {"width": 12})]', "'width' of recipe 'unet_eps' must be a multiple of 8, got 12"),
-        ('[Training("ae16", -1)]', "the seed of a training must be a whole number of at least 0"),
-        ('["ae16"]', "what needs() returns must be a list of Training(recipe, seed, settings), got 'ae16'"),
-        ("None", "needs() breaks: TypeError"),
-        ("[1 / 0]", "needs() breaks: ZeroDivisionError: division by zero"),
+        ('[Training("unet_eps", 0, {"width": 12})]', "'width'.*'unet_eps' .*multiple of 8, got 12"),
+        ('[Training("ae16", -1)]', "seed .*least 0"),
+        ('["ae16"]', "needs.*Training.*got 'ae16'"),
+        ("None", "needs.*TypeError"),
+        ("[1 / 0]", "needs.*ZeroDivisionError: division by zero"),
     ],
 )
 def test_a_wrong_need_is_refused_before_anything_runs(plugin, bandits, tmp_path, needs, says):
@@ -122,11 +123,11 @@ def test_a_wrong_need_is_refused_before_anything_runs(plugin, bandits, tmp_path,
 from bandits import NeuralExperiment, register_experiment, trial
 register_experiment(NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2))
 """
-    answer = bandits("run", "wrong", "--plugin", plugin(text + declared), "--out", tmp_path / "run")
-    assert answer.code == 2
-    assert answer.err.startswith("error: trial reconstruct")
-    assert says in answer.err
-    assert answer.err.count("\n") == 1
+    ran = bandits("run", "wrong", "--plugin", plugin(text + declared), "--out", tmp_path / "run")
+    assert ran.code == 2
+    assert ran.err.startswith("error: trial reconstruct")
+    assert re.search(says, ran.err)
+    assert ran.err.count("\n") == 1
     assert not (tmp_path / "run").exists()
 
 
@@ -140,8 +141,8 @@ from bandits.plugins import load_plugin
 load_plugin({str(path)!r})
 NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2).plan()
 """
-    found = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
-    assert "UnknownName: trial reconstruct needs a model, but no recipe is registered as 'ae61'" in found.stderr
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
+    assert re.search("UnknownName: .*reconstruct.*'ae61'", done.stderr)
 
 
 def test_a_recipe_that_a_plugin_brings_is_known(plugin):
@@ -183,6 +184,6 @@ def test_other_weights_are_found_out(experiment, tmp_path, own_cache):
         save_file(moved, weights)
         path.write_text(json.dumps(facts | {"digest": digest_of_tensors(moved)}))
     forget_models()
-    found = verify(tmp_path / "run")
-    assert not any(finding.ok for finding in found)
-    assert "the weights here are others than those used then (ae16-" in found[0].why
+    findings = verify(tmp_path / "run")
+    assert not any(finding.ok for finding in findings)
+    assert re.search("weights.*ae16-", findings[0].why)

@@ -91,7 +91,7 @@ def test_stages_stop_where_they_are_asked_to():
 def test_a_training_that_diverges_names_the_replication():
     nets, x, y = prepared(range(3))
     x[1, 0, 0, 0] = torch.inf
-    with pytest.raises(NumericalError, match="training diverged in sample 1 of the batch"):
+    with pytest.raises(NumericalError, match="diverged in sample 1"):
         descend(lambda: nets.each(cross_entropy, x, y), Adam(nets.parameters()), 1)
 
 

@@ -158,8 +158,8 @@ def try_elsewhere(name, trials):
 def test_trainings_say_where_they_make_their_tensors(name, from_scratch):
     changes = {"steps": 3} | ({"codec_steps": 2} if "codec_steps" in RECIPES[name].settings else {})
     with torch.device("meta"):
-        found = trained(name, 0, torch.device("cpu"), **changes)
-    assert all(tensor.device.type == "cpu" for tensor in found.model.state_dict().values())
+        learnt = trained(name, 0, torch.device("cpu"), **changes)
+    assert all(tensor.device.type == "cpu" for tensor in learnt.model.state_dict().values())
 
 
 def test_a_tensor_that_was_made_anywhere_is_found_out():

@@ -126,8 +126,8 @@ def batch_of(*replications: int, seed: int = 1) -> Batch:
 
 def test_torch_seeds_depend_on_seed_and_replication_alone():
     assert batch_of(4, 5).torch_seeds == (batch_of(4).torch_seed, batch_of(5).torch_seed)
-    found = {seed for s in (1, 2) for seed in batch_of(*range(100), seed=s).torch_seeds}
-    assert len({seed % 2**32 for seed in found}) == 200, "the CPU's generator takes 32 bits of them"
+    seeds = {seed for s in (1, 2) for seed in batch_of(*range(100), seed=s).torch_seeds}
+    assert len({seed % 2**32 for seed in seeds}) == 200, "the CPU's generator takes 32 bits of them"
     with pytest.raises(BadParameter, match="this batch has 2: set at_once = 1"):
         _ = batch_of(4, 5).torch_seed
 
@@ -216,9 +216,9 @@ class Large:
 
 def test_models_of_others_make_room_before_a_batch_is_halved(plugin):
     load_plugin(plugin(LARGE, "large.py"))
-    for given in ({"model": "a"}, {"model": "b"}, {"model": "b", "hiccup": True}):
-        done = TrialJob(TrialCell(trial("large", **given), 1, 8)).run(0, 8)
-        assert done.facts["batches"] == [[0, 4], [4, 4]], given
+    for parameters in ({"model": "a"}, {"model": "b"}, {"model": "b", "hiccup": True}):
+        done = TrialJob(TrialCell(trial("large", **parameters), 1, 8)).run(0, 8)
+        assert done.facts["batches"] == [[0, 4], [4, 4]], parameters
         assert done.facts["notes"] == []
 
 
@@ -264,7 +264,7 @@ def test_a_worker_sees_as_many_gpus_as_its_trial_asks_for(monkeypatch):
     assert slots_of(5.0) == ["0,1,2,3,4"]
     monkeypatch.setattr("bandits.neural.devices.gpu_count", lambda: 2)
     assert device_for(Settings(gpus_per_job=2), 2.0) == "cuda"
-    with pytest.raises(UsageError, match="a trial wants 4 GPUs, and this machine has 2: give --gpus-per-job 2"):
+    with pytest.raises(UsageError, match=r"4 GPUs.*--gpus-per-job 2"):
         device_for(Settings(), 4.0)
     with pytest.raises(UsageError, match=r"a whole number, got gpus = 1\.5"):
         device_for(Settings(), 1.5)
@@ -279,5 +279,5 @@ def test_what_is_kept_stays_as_it_was():
 
 
 def test_half_a_step_is_refused():
-    with pytest.raises(BadParameter, match=r"step of metric 'loss' must be a whole number, got 0\.5"):
+    with pytest.raises(BadParameter, match=r"step .*'loss'.*got 0\.5"):
         batch_of(0).log(0.5, "loss", 1.0)

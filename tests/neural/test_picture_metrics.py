@@ -44,21 +44,21 @@ def kept(shared):
     """A run that kept five pictures of each trial, and a tiny image model."""
     with shared() as here:
         file = here.plugin(STUDY)
-        answer = here.bandits("run", file, "--replications", 6, "--keep", 5, "--backend", "serial", "--out", "run")
-        assert answer.code == 0, answer.err
-        place = here.path
+        ran = here.bandits("run", file, "--replications", 6, "--keep", 5, "--backend", "serial", "--out", "run")
+        assert ran.code == 0, ran.err
+        folder = here.path
     torch.manual_seed(0)
     sizes = {"hidden_size": 8, "num_hidden_layers": 1, "num_attention_heads": 1, "image_size": 14, "patch_size": 7}
-    transformers.Dinov2Model(transformers.Dinov2Config(**sizes)).save_pretrained(place / "model")
+    transformers.Dinov2Model(transformers.Dinov2Config(**sizes)).save_pretrained(folder / "model")
     size = {"height": 14, "width": 14}
-    transformers.ViTImageProcessor(size=size).save_pretrained(place / "model")
-    return place
+    transformers.ViTImageProcessor(size=size).save_pretrained(folder / "model")
+    return folder
 
 
 def test_pictures_of_a_run_are_judged_by_an_image_model(bandits, kept):
-    answer = bandits("show", kept / "run", "--judge", kept / "model", "--json")
-    assert answer.code == 0, answer.err
-    rows = {row["trial"]: row for row in json.loads(answer.out)}
+    ran = bandits("show", kept / "run", "--judge", kept / "model", "--json")
+    assert ran.code == 0, ran.err
+    rows = {row["trial"]: row for row in json.loads(ran.out)}
     model = transformers.Dinov2Model.from_pretrained(kept / "model")
 
     def features(pictures):  # 8 x 8 grey pixels in [-1, 1]
@@ -81,6 +81,6 @@ def test_pictures_of_a_run_are_judged_by_an_image_model(bandits, kept):
 )
 def test_a_judge_that_is_not_there_is_refused_in_one_line(bandits, kept, monkeypatch, judge, says):
     monkeypatch.setenv("TORCH_HOME", str(kept))  # without weights
-    answer = bandits("show", kept / "run", "--judge", judge)
-    assert (answer.code, len(answer.err.strip().splitlines())) == (2, 1)
-    assert says in answer.err
+    ran = bandits("show", kept / "run", "--judge", judge)
+    assert (ran.code, len(ran.err.strip().splitlines())) == (2, 1)
+    assert says in ran.err

@@ -43,12 +43,12 @@ def painted(shared):
 
 
 def test_a_grid_has_what_all_share_the_best_of_each_method_and_the_truth(painted):
-    found = pictures.kept_by_task(painted)
-    assert {task: list(columns) for task, columns in found.items()} == {
+    by_task = pictures.kept_by_task(painted)
+    assert {task: list(columns) for task, columns in by_task.items()} == {
         "place=0": ["view", "oil", "ink", "truth"],
         "place=1": ["view", "oil", "ink", "truth"],
     }
-    there = found["place=1"]
+    there = by_task["place=1"]
     np.testing.assert_allclose(there["oil"][2] - there["truth"][2], 10.5, atol=1e-5)
 
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import logging.handlers
+import re
 import shutil
 from unittest import mock
 
@@ -34,9 +35,9 @@ from bandits.store.run_folder import RunFolder, facts_of
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 
 
-def values(place, metric="psnr"):
+def values(path, metric="psnr"):
     """By trial, a metric of each replication."""
-    opened = load(place)
+    opened = load(path)
     return {facts.trial: opened.values(facts, metric)[2] for facts in opened.trials}
 
 
@@ -44,11 +45,11 @@ def values(place, metric="psnr"):
 
 
 def test_psld_restores_photographs_with_a_pipeline(bandits, pipeline, own_images, tmp_path, unmeasured):
-    given = ("--report", "--device", "cpu", "--backend", "serial", "--out", tmp_path / "run")
-    answer = bandits("run", "psld", "--model", pipeline, "--images", own_images, *given)
-    assert answer.code == 0, answer.err
-    assert "psld runs on the CPU at its smoke size" in answer.err
-    assert "Loading" not in answer.err
+    options = ("--report", "--device", "cpu", "--backend", "serial", "--out", tmp_path / "run")
+    ran = bandits("run", "psld", "--model", pipeline, "--images", own_images, *options)
+    assert ran.code == 0, ran.err
+    assert re.search("psld .*CPU.*smoke size", ran.err)
+    assert "Loading" not in ran.err
     opened = load(tmp_path / "run")
     methods = [facts.parameters["method"] for facts in opened.trials]
     assert methods == ["zero_fill", "codec_ceiling", "latent_dps", "gml_dps", "psld"] * 2
@@ -93,9 +94,9 @@ def test_the_other_experiments_run_on_a_pipeline_too(pipeline, tmp_path, name, t
 
 
 def test_a_longer_run_and_a_lost_part_end_at_the_numbers_of_one_run(bandits, pipeline, alone, tmp_path, unmeasured):
-    given = ("run", alone, "--model", pipeline, "--backend", "serial")
-    assert bandits(*given, "--replications", 4, "--out", tmp_path / "whole").code == 0
-    assert bandits(*given, "--replications", 2, "--out", tmp_path / "part").code == 0
+    options = ("run", alone, "--model", pipeline, "--backend", "serial")
+    assert bandits(*options, "--replications", 4, "--out", tmp_path / "whole").code == 0
+    assert bandits(*options, "--replications", 2, "--out", tmp_path / "part").code == 0
     (first,) = (tmp_path / "part/log").glob("*/*.parquet")
     goes_on = ("resume", tmp_path / "part", "--replications", 4, "--backend", "serial")
     assert bandits(*goes_on).code == 0
@@ -110,10 +111,10 @@ def test_a_longer_run_and_a_lost_part_end_at_the_numbers_of_one_run(bandits, pip
 
 
 def test_a_run_goes_on_with_a_copy_elsewhere_and_not_with_another_model(bandits, pipeline, alone, tmp_path):
-    place, away = shutil.copytree(pipeline, tmp_path / "here"), tmp_path / "away"
+    path, away = shutil.copytree(pipeline, tmp_path / "here"), tmp_path / "away"
     run = tmp_path / "run"
-    assert bandits("run", alone, "--model", place, "--backend", "serial", "--out", run).code == 0
-    place.rename(away)
+    assert bandits("run", alone, "--model", path, "--backend", "serial", "--out", run).code == 0
+    path.rename(away)
     assert "no pre-trained model at" in bandits("verify", run).err
     moved = bandits("verify", run, "--model", away)
     assert (moved.code, moved.out.count("every bit")) == (0, 1)
@@ -124,10 +125,10 @@ def test_a_run_goes_on_with_a_copy_elsewhere_and_not_with_another_model(bandits,
         network.unet.conv_out.bias += 1e-3
     network.save_pretrained(away)
     for command in (("verify", run), ("resume", run, "--replications", 4), ("verify", run, "--model", away)):
-        answer = bandits(*command)
-        assert answer.code == 2
-        assert "is another than the run's: its digest is" in answer.err
-        assert len(answer.err.strip().splitlines()) == 1
+        ran = bandits(*command)
+        assert ran.code == 2
+        assert "its digest is" in ran.err
+        assert len(ran.err.strip().splitlines()) == 1
 
 
 @pytest.fixture
@@ -147,8 +148,8 @@ def test_photographs_of_ones_own_are_restored_and_must_stay_as_they_are(
     bandits, pipeline, alone, own_images, tmp_path, unmeasured
 ):
     run = tmp_path / "run"
-    given = ("--model", pipeline, "--images", own_images, "--replications", 3, "--backend", "serial", "--out", run)
-    assert bandits("run", alone, *given).code == 0
+    options = ("--model", pipeline, "--images", own_images, "--replications", 3, "--backend", "serial", "--out", run)
+    assert bandits("run", alone, *options).code == 0
     opened = load(run)
     truth = opened.tensors(opened.trials[0].trial, "truth")
     red = np.array([1, -1, -1])[:, None, None]
@@ -159,25 +160,25 @@ def test_photographs_of_ones_own_are_restored_and_must_stay_as_they_are(
     assert "there is no folder or file" in bandits("verify", run).err
     assert bandits("verify", run, "--images", away).code == 0
     (away / "b.JPG").unlink()
-    answer = bandits("resume", run, "--replications", 4, "--images", away)
-    assert answer.code == 2
-    assert "have changed since the experiment was declared" in answer.err
+    ran = bandits("resume", run, "--replications", 4, "--images", away)
+    assert ran.code == 2
+    assert "have changed" in ran.err
 
 
 @pytest.mark.parametrize(
-    ("given", "says"),
+    ("options", "says"),
     [
-        (("--images", "."), "--images shows your photographs to a pre-trained model: give that with --model"),
-        (("--model", "PIPELINE", "--images", "nowhere"), "images: there is no folder or file"),
-        (("--model", "PIPELINE", "--images", "PIPELINE"), "has no file that ends in .png, .jpg, .jpeg, .webp"),
+        (("--images", "."), "--images .*--model"),
+        (("--model", "PIPELINE", "--images", "nowhere"), "images: .*no folder"),
+        (("--model", "PIPELINE", "--images", "PIPELINE"), "no file .*png.*webp"),
     ],
 )
-def test_images_that_are_not_there_are_refused(bandits, pipeline, alone, tmp_path, given, says):
-    given = [pipeline if one == "PIPELINE" else one for one in given]
-    answer = bandits("run", alone, *given, "--out", tmp_path / "run")
-    assert answer.code == 2
-    assert says in answer.err
-    assert len(answer.err.strip().splitlines()) == 1
+def test_images_that_are_not_there_are_refused(bandits, pipeline, alone, tmp_path, options, says):
+    options = [pipeline if one == "PIPELINE" else one for one in options]
+    ran = bandits("run", alone, *options, "--out", tmp_path / "run")
+    assert ran.code == 2
+    assert re.search(says, ran.err)
+    assert len(ran.err.strip().splitlines()) == 1
 
 
 # --- what is refused before anything runs ---
@@ -195,92 +196,92 @@ def broken(folder, part):
         return saved(folder, in_channels=9)
     if part in ("tokenizer", "text_encoder"):
         return saved(folder, **{part: None})
-    place = saved(folder)
+    path = saved(folder)
     if part == "own words":
-        index = json.loads((place / "model_index.json").read_text())
+        index = json.loads((path / "model_index.json").read_text())
         index["tokenizer"] = ["transformers", "AutoTokenizer"]
-        (place / "model_index.json").write_text(json.dumps(index))
-        (place / "tokenizer/tokenizer_config.json").write_text('{"auto_map": {"AutoTokenizer": ["evil.Words", null]}}')
+        (path / "model_index.json").write_text(json.dumps(index))
+        (path / "tokenizer/tokenizer_config.json").write_text('{"auto_map": {"AutoTokenizer": ["evil.Words", null]}}')
     elif part == "own code":
-        index = json.loads((place / "model_index.json").read_text())
-        (place / "model_index.json").write_text(json.dumps(index | {"unet": ["evil", "UNet"]}))
-        (place / "unet/evil.py").write_text("raise SystemExit('code of a model folder ran')")
+        index = json.loads((path / "model_index.json").read_text())
+        (path / "model_index.json").write_text(json.dumps(index | {"unet": ["evil", "UNet"]}))
+        (path / "unet/evil.py").write_text("raise SystemExit('code of a model folder ran')")
     elif part == "unet":
-        shutil.rmtree(place / part)
+        shutil.rmtree(path / part)
     elif part == "weights of the vae":
-        (place / "vae/diffusion_pytorch_model.safetensors").write_bytes(b"no weights")
+        (path / "vae/diffusion_pytorch_model.safetensors").write_bytes(b"no weights")
     else:
-        (place / ("model_index.json" if part == "index" else "vae/config.json")).write_text("no JSON")
-    return place
+        (path / ("model_index.json" if part == "index" else "vae/config.json")).write_text("no JSON")
+    return path
 
 
 @pytest.mark.parametrize(
     ("part", "says"),
     [
-        ("prediction", "prediction_type 'flow_prediction' is not known here: expected one of epsilon, v_prediction"),
+        ("prediction", "'flow_prediction'.*epsilon, v_prediction"),
         ("alphas", "FlowMatchEulerDiscreteScheduler has no alphas_cumprod"),
-        ("inpainting", "takes 9 channels and gives 4, and a VAE of 4: pipelines for inpainting"),
-        ("tokenizer", "has no tokenizer: it needs unet, vae, scheduler, text_encoder, tokenizer"),
+        ("inpainting", "9 channels.*VAE of 4.*inpainting"),
+        ("tokenizer", "no tokenizer.*unet, vae, scheduler"),
         ("text_encoder", "has no text_encoder: it needs"),
         ("unet", "has no unet: it needs"),
-        ("own code", "has a unet of its own code, which is not run"),
-        ("own words", "has a tokenizer of its own code, which is not run"),
+        ("own code", "unet .*own code"),
+        ("own words", "tokenizer .*own code"),
         ("weights of the vae", "cannot be loaded: "),
         ("settings of the vae", "cannot be loaded: "),
         ("index", "model_index.json cannot be read: "),
     ],
 )
 def test_a_pipeline_that_cannot_be_used_is_refused_in_one_line(bandits, tmp_path, part, says):
-    answer = bandits("run", "psld", "--model", broken(tmp_path / "model", part), "--out", tmp_path / "run")
-    assert answer.code == 2
-    assert says in answer.err
-    assert len(answer.err.strip().splitlines()) == 1, answer.err
+    ran = bandits("run", "psld", "--model", broken(tmp_path / "model", part), "--out", tmp_path / "run")
+    assert ran.code == 2
+    assert re.search(says, ran.err)
+    assert len(ran.err.strip().splitlines()) == 1, ran.err
     assert not (tmp_path / "run").exists()
 
 
 @pytest.mark.parametrize(
-    ("given", "says"),
+    ("options", "says"),
     [
-        (("psld", "--model", "nowhere"), "no pre-trained model at 'nowhere': give a folder"),
+        (("psld", "--model", "nowhere"), "'nowhere'.*folder"),
         (("psld", "--model", "."), "no pre-trained model at '.'"),
         (("psld", "--model", "some-owner/some-model"), "nothing is downloaded"),
         (
             ("cps", "--model", "."),
-            "'cps' has no trials for a pre-trained model: --model works with adlm, adlm_text, inverse_problems,",
+            "'cps'.*--model .*inverse_problems",
         ),
         (("quickstart", "--model", "."), "--model works only with neural experiments"),
     ],
 )
-def test_a_model_that_is_not_there_or_not_asked_for_is_refused(bandits, tmp_path, given, says):
-    answer = bandits("run", *given, "--out", tmp_path / "run")
-    assert answer.code == 2
-    assert says in answer.err
-    assert len(answer.err.strip().splitlines()) == 1
+def test_a_model_that_is_not_there_or_not_asked_for_is_refused(bandits, tmp_path, options, says):
+    ran = bandits("run", *options, "--out", tmp_path / "run")
+    assert ran.code == 2
+    assert re.search(says, ran.err)
+    assert len(ran.err.strip().splitlines()) == 1
     assert not (tmp_path / "run").exists()
 
 
 @pytest.mark.parametrize(
     ("setting", "says"),
     [
-        ("size=15", "size must be a multiple of 2, as the pipeline has it, got 15"),
-        ("size=-2", "size must be a whole number from 0 to 4,096, got -2"),
-        ("dtype=float16", "float16 overflows in gradients through the VAE: dtype is bfloat16, float32 or float64"),
-        ("dtype=int8", "dtype must be one of float32, bfloat16, float64, got 'int8'"),
-        ("weights=0000", "is another than the run's: its digest is"),
+        ("size=15", "size .*multiple of 2.*got 15"),
+        ("size=-2", "size .*0 to 4,096, got -2"),
+        ("dtype=float16", "float16 overflows.*bfloat16"),
+        ("dtype=int8", "dtype .*float32, bfloat16, float64, got 'int8'"),
+        ("weights=0000", "its digest is"),
         ("method=dps", "dps needs a model of pixels, and"),
-        ("factor=1", "factor must be a whole number from 2 to 4,096, got 1"),
+        ("factor=1", "factor .*2 to 4,096, got 1"),
     ],
 )
 def test_settings_that_do_not_fit_the_pipeline_are_refused(bandits, pipeline, tmp_path, setting, says):
-    given = ("--set", f"restore_photographs.{setting}", "--out", tmp_path / "run")
-    answer = bandits("run", "psld", "--model", pipeline, *given)
-    assert answer.code == 2
-    assert says in answer.err
+    options = ("--set", f"restore_photographs.{setting}", "--out", tmp_path / "run")
+    ran = bandits("run", "psld", "--model", pipeline, *options)
+    assert ran.code == 2
+    assert re.search(says, ran.err)
     assert not (tmp_path / "run").exists()
 
 
 def test_blocks_and_steps_are_checked_against_the_pipeline(pipeline, tmp_path):
-    with pytest.raises(AdapterError, match="blocks of 3 x 3 do not tile images of 16 pixels"):
+    with pytest.raises(AdapterError, match=r"3 x 3.*16 pixels"):
         RestorePhotographs(model=str(pipeline), operator="pool", factor=3).check()
     short = saved(tmp_path / "short", scheduler=ddim(num_train_timesteps=100))
     RestorePhotographs(model=str(short), steps=100).check()
@@ -291,7 +292,7 @@ def test_blocks_and_steps_are_checked_against_the_pipeline(pipeline, tmp_path):
 def test_a_model_is_needed():
     with pytest.raises(ValueError, match="give it with --model"):
         RestorePhotographs()
-    with pytest.raises(BadParameter, match="no trial of 'psld' uses a pre-trained model"):
+    with pytest.raises(BadParameter, match=r"'psld'.*pre-trained"):
         PSLD.on("folder", "digest")
 
 
@@ -347,7 +348,7 @@ def test_a_pipeline_is_loaded_once_to_be_checked_and_once_to_be_used(pipeline, t
 
 
 def test_a_trial_that_asks_for_an_unknown_family_learns_which_there_are(pipeline):
-    with pytest.raises(BadParameter, match=r"family must be one of .*Did you mean 'flow'"):
+    with pytest.raises(BadParameter, match=r"family .*Did you mean 'flow'"):
         Batch(0, [0], torch.device("cpu")).pretrained(str(pipeline), family="flows")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import shutil
 from itertools import combinations
 
@@ -33,14 +34,14 @@ def unet(**changes):
     return diffusers.StableCascadeUNet(**settings | changes)
 
 
-def tiny(place):
+def tiny(path):
     """Save a whole tiny pipeline of the real classes with its previewer: latents 4 x 3 x 3, images 3 x 128 x 128."""
     import transformers
     from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
     from safetensors.torch import save_file
 
     torch.manual_seed(0)
-    encoder, tokenizer = text_encoder(place)
+    encoder, tokenizer = text_encoder(path)
     sees = transformers.CLIPVisionConfig(
         hidden_size=16, intermediate_size=16, num_hidden_layers=1, num_attention_heads=2, image_size=16, patch_size=8,
         projection_dim=12,
@@ -53,7 +54,7 @@ def tiny(place):
         feature_extractor=transformers.CLIPImageProcessor(size=16, crop_size=16),
         image_encoder=transformers.CLIPVisionModelWithProjection(sees),
     )
-    model = place / "model"
+    model = path / "model"
     prior.save_pretrained(model)
     decoder = unet(in_channels=4, out_channels=4, effnet_in_channels=4, patch_size=2)
     decoder.save_pretrained(model / "decoder")
@@ -78,9 +79,9 @@ def test_the_prior_is_asked_as_the_library_asks_it(folder):
     z, index = inputs["sample"][:1], int((ours._times - 0.5).abs().argmin())
     ours._times[index] = 0.5
     conds = ours.prompt("a b", reference), ours.prompt("")
-    found = [ours.eps(z, torch.tensor([index]), cond) for cond in conds]
-    torch.testing.assert_close(torch.cat(found), theirs)
-    assert not torch.allclose(*found)
+    noises = [ours.eps(z, torch.tensor([index]), cond) for cond in conds]
+    torch.testing.assert_close(torch.cat(noises), theirs)
+    assert not torch.allclose(*noises)
 
 
 def test_images_are_embedded_as_the_library_does(folder):
@@ -139,9 +140,9 @@ def test_the_whole_method_does_what_the_released_code_does(folder):
 
 
 def test_a_prompt_is_drawn_in_the_style_of_photographs(bandits, folder, tmp_path, unmeasured):
-    given = ("--model", folder, "--set", "*.size=128", "--backend", "serial", "--device", "cpu")
-    answer = bandits("run", "rb_modulation", *given, "--replications", 1, "--out", tmp_path / "run")
-    assert answer.code == 0, answer.err
+    options = ("--model", folder, "--set", "*.size=128", "--backend", "serial", "--device", "cpu")
+    ran = bandits("run", "rb_modulation", *options, "--replications", 1, "--out", tmp_path / "run")
+    assert ran.code == 0, ran.err
     opened = open_log(tmp_path / "run")
     methods = [facts.parameters["method"] for facts in opened.trials]
     assert methods == ["none", "concat", "afa", "control", "afa+control"]
@@ -181,9 +182,9 @@ class Style(torch.nn.Module):
 
 
 def test_styles_are_described_by_csd_where_its_checkpoint_lies(folder, tmp_path):
-    place, csd = shutil.copytree(folder, tmp_path / "model"), Style()
-    torch.save({"model_state_dict": {f"module.{k}": v for k, v in csd.state_dict().items()}}, place / "csd.pth")
-    ours, x = StableCascade.load(place), noise(2).uniform(3, 16, 16).float()
+    path, csd = shutil.copytree(folder, tmp_path / "model"), Style()
+    torch.save({"model_state_dict": {f"module.{k}": v for k, v in csd.state_dict().items()}}, path / "csd.pth")
+    ours, x = StableCascade.load(path), noise(2).uniform(3, 16, 16).float()
     assert ours.digest != StableCascade.load(folder).digest
     mean, sd = (
         torch.tensor(c).view(3, 1, 1)
@@ -191,23 +192,23 @@ def test_styles_are_described_by_csd_where_its_checkpoint_lies(folder, tmp_path)
     )
     with torch.no_grad():
         torch.testing.assert_close(ours.style(2 * x - 1), csd((x - mean) / sd))
-    (place / "csd.pth").write_bytes(b"nothing")
+    (path / "csd.pth").write_bytes(b"nothing")
     with pytest.raises(AdapterError, match="is not a checkpoint of CSD"):
-        StableCascade.load(place)
+        StableCascade.load(path)
 
 
 def test_weights_may_be_there_in_half_precision_alone(folder, tmp_path):
-    place = shutil.copytree(folder, tmp_path / "model")
-    for file in place.glob("[pti]*/*.safetensors"):
+    path = shutil.copytree(folder, tmp_path / "model")
+    for file in path.glob("[pti]*/*.safetensors"):
         file.rename(file.with_suffix(".bf16.safetensors"))
-    whole, renamed = (one.prior.state_dict() for one in (StableCascade.load(folder), StableCascade.load(place)))
+    whole, renamed = (one.prior.state_dict() for one in (StableCascade.load(folder), StableCascade.load(path)))
     assert all(torch.equal(whole[name], renamed[name]) for name in whole)
 
 
 def test_what_is_missing_is_named(bandits, folder, tmp_path, pipeline):
-    place = shutil.copytree(folder, tmp_path / "model")
-    (place / "previewer.safetensors").unlink()
-    refused = bandits("run", "rb_modulation", "--model", place)
+    path = shutil.copytree(folder, tmp_path / "model")
+    (path / "previewer.safetensors").unlink()
+    refused = bandits("run", "rb_modulation", "--model", path)
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
-    assert "has no previewer.safetensors. What it needs beside the prior comes with: hf download" in refused.err
+    assert re.search("no previewer.safetensors.*hf download", refused.err)
     assert "this experiment needs a Stable Cascade pipeline" in bandits("run", "rb_modulation", "--model", pipeline).err

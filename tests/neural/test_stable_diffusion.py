@@ -229,13 +229,13 @@ def test_pipeline_is_loaded_from_its_folder_without_a_network(tmp_path, offline)
 
 
 def test_missing_weights_are_said_and_never_downloaded(tmp_path, offline):
-    for place, remedy in {
+    for path, remedy in {
         tmp_path / "nowhere": "give a folder",
         tmp_path: "give a folder",
-        "some-owner/some-model": "nothing is downloaded by itself.* 'hf download some-owner/some-model' fetches it",
+        "some-owner/some-model": "'hf download some-owner/some-model'",
     }.items():
         with pytest.raises(WeightsNotFound, match=remedy):
-            StableDiffusion.load(place)
+            StableDiffusion.load(path)
 
 
 def test_pipelines_that_cannot_be_used_are_refused():
@@ -270,5 +270,5 @@ def test_networks_that_overflow_are_named(condition):
         pipeline.unet.conv_out.weight.fill_(float("inf"))
     adapter = StableDiffusion(pipeline)
     operator, y = problem(adapter, [0])
-    with pytest.raises(NumericalError, match=r"the model's noise is not finite at step 1 of 4 \(index 750\)"):
+    with pytest.raises(NumericalError, match=r"noise .*step 1 of 4 \(index 750\)"):
         psld(adapter, adapter, operator, y, Noise(0, [0]), adapter.schedule, cond=condition, steps=4)

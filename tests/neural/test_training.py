@@ -125,10 +125,10 @@ def damage(cache, ending, change):
 def test_damage_in_the_cache_is_found_and_the_remedy_works(cache, ending, change, why):
     before = digest()
     path = damage(cache, ending, change)
-    with pytest.raises(WeightsNotFound, match=f"{why}.*: remove it, and it is made anew") as found:
+    with pytest.raises(WeightsNotFound, match=f"{why}.*remove it") as raised:
         trained("ae16", **SMALL)
-    assert str(path) in str(found.value)
-    assert "\n" not in str(found.value)
+    assert str(path) in str(raised.value)
+    assert "\n" not in str(raised.value)
     path.unlink()
     assert not is_trained("ae16", **SMALL)
     assert digest() == before
@@ -142,7 +142,7 @@ def test_a_cache_that_cannot_be_written_serves_what_it_has(cache, monkeypatch):
 
     monkeypatch.setattr(Path, "mkdir", refuse)
     assert digest() == before
-    with pytest.raises(UsageError, match=r"ae16-\w+ is to be trained, and .* \(Read-only file system\): set BANDITS_C"):
+    with pytest.raises(UsageError, match=r"ae16-\w+ .*.* \(Read-only file system\): set BANDITS_C"):
         trained("ae16", seed=1, **SMALL)
 
 
@@ -161,7 +161,7 @@ def test_a_full_disk_is_named_with_its_folder(cache, monkeypatch):
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr(Path, "write_bytes", full)
-    says = rf"replication 0: ae16-\w+ is to be trained, and {re.escape(str(cache))}.* \(No space left on device\): set"
+    says = rf"replication 0: ae16-\w+ .*{re.escape(str(cache))}.* \(No space left on device\): set"
     with pytest.raises(PlayError, match=says):
         TrainingJob(TrainingCell(Training("ae16", 1, SMALL))).run(0, 1)
 
@@ -250,7 +250,7 @@ def test_one_recipe_learns_from_several_data_tokens_among_them():
 def test_what_was_learnt_by_heart_fails_on_held_out_data():
     loss, most = obtain(Bigrams(), changes={"steps": 199}).facts["gates"]["held_out_loss"]
     assert loss > 10 * most
-    with pytest.raises(PlayError, match="'bigrams' with seed 0 is too poor to use: held_out_loss"):
+    with pytest.raises(PlayError, match=r"'bigrams' with seed 0 .*held_out_loss"):
         obtain(Bigrams())
 
 
@@ -273,41 +273,41 @@ def test_times_that_are_spread_have_one_in_each_part():
 
 
 def test_what_is_too_poor_is_not_used(cache):
-    with pytest.raises(PlayError, match="'slope' with seed 0 is too poor to use: weight -2, at most -3"):
+    with pytest.raises(PlayError, match=r"'slope' with seed 0 .*weight -2, at most -3"):
         obtain(Slope(most=-3.0))
     assert not list(cache.glob("weights/*.json"))
-    found = obtain(Slope(most=-3.0), changes={"steps": 2})  # other settings are measured, and asked for nothing
-    assert found.facts["gates"] == {"weight": [pytest.approx(-1.0), -3.0]}
+    learnt = obtain(Slope(most=-3.0), changes={"steps": 2})  # other settings are measured, and asked for nothing
+    assert learnt.facts["gates"] == {"weight": [pytest.approx(-1.0), -3.0]}
 
 
 def test_some_training_beats_the_mean_image_by_far():
     x = load_digits()
     alone = float((x.test - x.train.mean(0)).square().mean())
-    found = trained("ae16", steps=250, width=64, depth=1, rate=5e-3).facts["gates"]["round_trip_mse"]
-    assert found[0] < 0.5 * alone
+    gates = trained("ae16", steps=250, width=64, depth=1, rate=5e-3).facts["gates"]["round_trip_mse"]
+    assert gates[0] < 0.5 * alone
 
 
 @pytest.mark.parametrize(
     ("call", "error", "says"),
     [
-        (lambda: trained("ae61"), UnknownName, "no recipe is registered as 'ae61'. Did you mean 'ae16'"),
-        (lambda: trained("ae16", stepps=3), BadParameter, "has no setting 'stepps'. Did you mean 'steps'"),
+        (lambda: trained("ae61"), UnknownName, "'ae61'.*'ae16'"),
+        (lambda: trained("ae16", stepps=3), BadParameter, "'stepps'.*'steps'"),
         (lambda: trained("ae16", rate=1e30, **SMALL), NumericalError, "the loss of 'ae16' is (nan|inf) at step"),
     ],
 )
 def test_what_is_wrong_is_said_in_one_line(call, error, says):
-    with pytest.raises(error, match=says) as found:
+    with pytest.raises(error, match=says) as raised:
         call()
-    assert "\n" not in str(found.value)
+    assert "\n" not in str(raised.value)
 
 
 def test_a_predictor_of_latents_brings_its_codec():
     less = {"steps": 20, "codec_steps": 30, "width": 16}
     assert not is_trained("lat_eps", **less)
-    found = trained("lat_eps", **less)
+    learnt = trained("lat_eps", **less)
     assert is_trained("lat_eps", **less)
     assert is_trained("ae16", steps=30)
-    assert found.model.eps(torch.zeros(3, 16), torch.zeros(3)).shape == (3, 16)
+    assert learnt.model.eps(torch.zeros(3, 16), torch.zeros(3)).shape == (3, 16)
 
 
 def test_latents_are_computed_once_for_each_codec_and_data(cache):

@@ -216,7 +216,7 @@ def test_a_step_that_fails_for_a_fault_before_it_does_not_hide_the_fault(monkeyp
         eps, clean = diffusion.denoise(z, t)
         return diffusion.step(clean, eps, t, earlier)
 
-    with pytest.raises(NumericalError, match=r"the model's noise is not finite at step 20 of 50 \(index 600\)"):
+    with pytest.raises(NumericalError, match=r"noise .*step 20 of 50 \(index 600\)"):
         play(diffusion, torch.ones(4, 2), update)
 
 

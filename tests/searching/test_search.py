@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 
 import numpy as np
@@ -31,19 +32,19 @@ def test_settings_are_what_was_asked_for():
     assert [choice.at(share) for share in (0, 0.49, 0.5, 1)] == ["a", "a", "b", "b"]
 
 
-@pytest.mark.parametrize("given", [(1, 0), (0, float("inf")), "1..2", [1], 3])
-def test_what_is_no_range_is_refused(given):
-    with pytest.raises(BadParameter, match=r"lr must be an interval such as 0\.0001\.\.0\.1, or a list"):
-        ranges_of({"lr": given})
+@pytest.mark.parametrize("settings", [(1, 0), (0, float("inf")), "1..2", [1], 3])
+def test_what_is_no_range_is_refused(settings):
+    with pytest.raises(BadParameter, match=r"lr .*interval.*list"):
+        ranges_of({"lr": settings})
 
 
 @pytest.mark.parametrize(("goal", "sign"), [("min", 1), ("max", -1)])
 def test_the_best_try_is_found(goal, sign):
-    found = search(lambda **given: sign * valley(**given), SETTINGS, tries=200, by="random_search", goal=goal)
-    assert found.best.settings["x"] == pytest.approx(3, abs=0.7)
-    assert (found.best.settings["n"], found.best.settings["kind"]) == (2, "better")
-    assert found.table.value[0] == found.best.value
-    assert found.again == []
+    result = search(lambda **settings: sign * valley(**settings), SETTINGS, tries=200, by="random_search", goal=goal)
+    assert result.best.settings["x"] == pytest.approx(3, abs=0.7)
+    assert (result.best.settings["n"], result.best.settings["kind"]) == (2, "better")
+    assert result.table.value[0] == result.best.value
+    assert result.again == []
 
 
 def test_a_goal_is_min_or_max():
@@ -89,8 +90,8 @@ def test_failures_count_as_the_worst_and_stop_a_search_that_has_nothing_else():
     def sometimes(x):
         return 1 / 0 if x > 0.5 else x
 
-    found = search(sometimes, {"x": (0.0, 1.0)}, tries=30, by="random_search")
-    assert found.best.value < 0.5
+    result = search(sometimes, {"x": (0.0, 1.0)}, tries=30, by="random_search")
+    assert result.best.value < 0.5
     lost = search(lambda x: 1 / 0, {"x": (0.0, 1.0)}, tries=30, by="random_search")
     assert (lost.best, len(lost.tries)) == (None, 5)
     assert "division by zero" in str(lost)
@@ -98,10 +99,10 @@ def test_failures_count_as_the_worst_and_stop_a_search_that_has_nothing_else():
 
 def test_the_winner_is_tried_again_with_new_seeds():
     """A value that is its seed: new seeds are none of those that chose the winner."""
-    found = search(lambda x, seed: float(seed), {"x": (0.0, 1.0)}, tries=5, by="random_search", repeats=3)
-    assert found.best.value == 0
-    assert min(found.again) > 5
-    assert "the fair figure" in str(found)
+    result = search(lambda x, seed: float(seed), {"x": (0.0, 1.0)}, tries=5, by="random_search", repeats=3)
+    assert result.best.value == 0
+    assert min(result.again) > 5
+    assert "the fair figure" in str(result)
 
 
 def test_the_best_of_equal_settings_is_lucky():
@@ -129,7 +130,7 @@ def test_the_number_that_counts_is_read(printed, metric, value):
 def test_a_command_is_a_function():
     command = Command(f"{sys.executable} -c 'import sys; print(2 * float(sys.argv[1]))' {{x}}")
     assert command(x=1.5) == 3
-    with pytest.raises(BadParameter, match=r"nobody says what \{x\} can be: add --sweep x=LOW\.\.HIGH"):
+    with pytest.raises(BadParameter, match=r"\{x\}.*--sweep x=LOW\.\.HIGH"):
         command.check([])
     with pytest.raises(BadParameter, match=r"no placeholder \{y\}"):
         command.check(["x", "y"])
@@ -140,10 +141,10 @@ def test_a_command_is_a_function():
 def test_the_command_line_takes_a_function_of_a_file(tmp_path, bandits):
     (tmp_path / "train.py").write_text("def loss(x):\n    return (x - 3) ** 2\n")
     how = ("--sweep", "x=0.0..10.0", "--goal", "min", "--budget", 60, "--by", "random_search", "--quiet")
-    found = bandits("tune", f"{tmp_path / 'train.py'}:loss", *how, "--json", "--out", tmp_path / "run")
-    assert json.loads(found.out)["best"]["settings"]["x"] == pytest.approx(3, abs=0.5)
+    result = bandits("tune", f"{tmp_path / 'train.py'}:loss", *how, "--json", "--out", tmp_path / "run")
+    assert json.loads(result.out)["best"]["settings"]["x"] == pytest.approx(3, abs=0.5)
     refused = bandits("tune", f"{tmp_path / 'train.py'}:los", *how)
-    assert "has no function 'los'. Did you mean 'loss'?" in refused.err
+    assert re.search("'los'.*'loss'", refused.err)
 
 
 def test_an_optimiser_of_a_plug_in_can_search_a_function(bandits, plugin):

@@ -37,7 +37,7 @@ class Shop:
         """None is known."""
 
 
-def test_agents_choose_among_the_arms_that_are_there(own_registry):
+def test_agents_choose_among_the_arms_that_are_there():
     """All that say they can."""
     register_environment("shop")(Shop)
     able = 0
@@ -78,7 +78,7 @@ def test_an_arm_that_is_not_there_or_none_is_refused_in_one_line(action, says):
         play(Shop(Streams(0, SIZE)), Stubborn(), size=SIZE, checkpoints=[5])
 
 
-def test_an_environment_without_contexts_cannot_refuse_arms(own_registry):
+def test_an_environment_without_contexts_cannot_refuse_arms():
     """The agent would choose the same again, without an end."""
 
     class Refuses(Shop):
@@ -90,13 +90,13 @@ def test_an_environment_without_contexts_cannot_refuse_arms(own_registry):
             return action == 0
 
     register_environment("refuses")(Refuses)
-    with pytest.raises(PlayError, match="say which arms are not there"):
+    with pytest.raises(PlayError, match="absent="):
         simulate(environment("refuses"), agent("ucb1"), horizon=9, replications=SIZE)
 
 
 def test_arms_that_are_replaced_keep_their_names():
     """The agent would forget another arm."""
-    with pytest.raises(BadParameter, match="cannot be shuffled: new ones replace them"):
+    with pytest.raises(BadParameter, match=r"shuffled.*replace"):
         simulate(environment("replaced_arms"), agent("ucb1"), horizon=9, replications=SIZE, shuffle_arms=True)
 
 

@@ -14,9 +14,6 @@ from bandits.errors import BadParameter, PlayError
 from bandits.numerics.kernels import log
 from bandits.simulation.scalar import beta, integer, normal, uniform
 
-pytestmark = pytest.mark.usefixtures("own_registry")
-
-
 # --- UCB1 three times
 
 
@@ -169,8 +166,8 @@ def test_a_scalar_agent_may_inherit_two_functions_and_replace_one():
 
 def scalar_with(**changes):
     """`ScalarUCB1` with another attribute or function."""
-    given = {name: staticmethod(value) if callable(value) else value for name, value in changes.items()}
-    register_agent("changed")(type("Changed", (ScalarUCB1,), given))
+    methods = {name: staticmethod(value) if callable(value) else value for name, value in changes.items()}
+    register_agent("changed")(type("Changed", (ScalarUCB1,), methods))
     return agent("changed")
 
 
@@ -197,7 +194,7 @@ def update_late(state, t, arm, reward, p):
 
 
 @pytest.mark.parametrize(
-    ("changes", "said"),
+    ("changes", "says"),
     [
         (
             {"rows": 1},
@@ -207,9 +204,9 @@ def update_late(state, t, arm, reward, p):
             {"update": update_late},
             r"round 7: IndexError: index 2 is out of bounds .*\(test_authoring.py:\d+, in update_late",
         ),
-        ({"act": act_half}, r"act returns float64, expected a whole number, .* \(test_authoring.py:\d+, in act_half\)"),
-        ({"act": act_sometimes}, r"act returns OptionalType\(int64\), expected a whole number, the arm, in every case"),
-        ({"act": act_too_far}, r"round 7: the agent chose arm 3, expected 0..2 \(replication \d+\)"),
+        ({"act": act_half}, r"float64.*whole number.* \(test_authoring.py:\d+, in act_half\)"),
+        ({"act": act_sometimes}, r"OptionalType\(int64\).*whole number"),
+        ({"act": act_too_far}, r"round 7: .*arm 3.*0..2 \(replication \d+\)"),
         (
             {"act": act_misspelt},
             r"AttributeError: 'Parameters' object has no attribute 'n_amrs' \(test_authoring.py:\d+",
@@ -217,8 +214,8 @@ def update_late(state, t, arm, reward, p):
     ],
     ids=lambda value: next(iter(value)) if isinstance(value, dict) else "",
 )
-def test_a_slip_in_a_scalar_agent_is_one_line_with_its_place(changes, said):
-    with pytest.raises(PlayError, match=said) as refusal:
+def test_a_slip_in_a_scalar_agent_is_one_line_with_its_place(changes, says):
+    with pytest.raises(PlayError, match=says) as refusal:
         log_of(scalar_with(**changes), ENVIRONMENTS[0], horizon=10)
     assert "\n" not in str(refusal.value)
 

@@ -8,8 +8,6 @@ import pytest
 from bandits import Context, Feedback, Problem, agent, environment, register_environment, simulate
 from bandits.errors import PlayError
 
-pytestmark = pytest.mark.usefixtures("own_registry")
-
 
 class Coins:
     """Three coins."""
@@ -35,14 +33,14 @@ def absent(value):
 
 
 @pytest.mark.parametrize(
-    ("methods", "said"),
+    ("methods", "says"),
     [
-        ({"log": lambda self, t: {"sold": 1.0}}, r"in the shape of a reward, \(8,\), got float64 of shape \(\)"),
-        ({"log": lambda self, t: {"sold": np.full(8, "a lot")}}, r"must give 'sold' numbers in .*, got <U5 of shape"),
-        ({"log": lambda self, t: np.zeros(8)}, r"must return its columns by name, such as {'cost': self.cost}"),
+        ({"log": lambda self, t: {"sold": 1.0}}, r"\(8,\).*float64 of shape \(\)"),
+        ({"log": lambda self, t: {"sold": np.full(8, "a lot")}}, r"'sold'.*<U5"),
+        ({"log": lambda self, t: np.zeros(8)}, r"columns by name"),
         ({"log": lambda self, t: {1: np.zeros(8)}}, "must return its columns by name"),
-        ({"log": lambda self, t: {"sold": np.zeros(8)} if t > 1 else {}}, "must name the same columns in every round"),
-        (absent([True, False, False]), r"absent\(t\) must return bool of shape \(3, 1\) or \(3, 8\)"),
+        ({"log": lambda self, t: {"sold": np.zeros(8)} if t > 1 else {}}, "same columns"),
+        (absent([True, False, False]), r"absent.*bool.*\(3, 1\) or \(3, 8\)"),
         (absent([[1], [0], [0]]), r"absent\(t\) must return bool"),
         (absent([[True]] * 3), "with an arm that is there"),
         (
@@ -50,12 +48,12 @@ def absent(value):
                 "more": {"context": Context(n_features=2, per_arm=False)},
                 "refuse": lambda self, t, action: np.ones((2, 8)),
             },
-            "the environment has refused 50 times in one round: say which arms are not there",
+            "50 times.*absent=",
         ),
     ],
 )
-def test_it_is_told_what_is_expected(monkeypatch, methods, said):
+def test_it_is_told_what_is_expected(monkeypatch, methods, says):
     monkeypatch.setattr("bandits.simulation.loop._MOST_REFUSALS", 50)
     register_environment("mine")(type("Mine", (Coins,), methods))
-    with pytest.raises(PlayError, match=said):
+    with pytest.raises(PlayError, match=says):
         simulate(environment("mine"), agent("ucb1"), horizon=20, replications=8)

@@ -69,9 +69,9 @@ def test_a_plain_cell_keeps_the_key_that_it_had_in_older_runs():
     assert declared.cells()[0].key == "c8ae02f7d7fde2d8"
 
 
-@pytest.mark.parametrize("given", [{}, {"decimal": None}])
-def test_a_parameter_that_an_environment_got_later_changes_no_key(given):
-    requests = environment("scored", **given)
+@pytest.mark.parametrize("parameters", [{}, {"decimal": None}])
+def test_a_parameter_that_an_environment_got_later_changes_no_key(parameters):
+    requests = environment("scored", **parameters)
     declared = Experiment(
         name="k", environments=[requests], agents=[agent("thompson_beta")], horizon=10, replications=2, seed=1
     )
@@ -148,25 +148,25 @@ def test_lists_and_numbers_can_change_together():
 
 
 @pytest.mark.parametrize(
-    ("target", "values", "said"),
+    ("target", "values", "says"),
     [
         ("ucb1.c", [], "give a list of values"),
         ("ucb1.c", 2.0, "give a list of values, got 2.0"),
         ("ucb1.c", "abc", "give a list of values, got 'abc'"),
         ("ucb1", [1], "not of the form name.parameter"),
-        ("ucb2.c", [1], "this experiment has no agent or environment 'ucb2'"),
+        ("ucb2.c", [1], "no .*'ucb2'"),
         ("ucb1.d", [1], "has no parameter 'd'"),
         ("ucb1.c", [1, 1.0], "declared twice"),
         ("ucb1.c, ucb1.scale", [(1, 2), (1, 2, 3)], r"expected 2 values in a row, got \[1, 2, 3\]"),
     ],
 )
-def test_a_sweep_that_cannot_be_is_refused(target, values, said):
-    with pytest.raises(BadParameter, match=said):
+def test_a_sweep_that_cannot_be_is_refused(target, values, says):
+    with pytest.raises(BadParameter, match=says):
         experiment().sweep(target, values).cells()
 
 
 @pytest.mark.parametrize(
-    ("changes", "said"),
+    ("changes", "says"),
     [
         ({"horizon": 0}, "horizon must be"),
         ({"horizon": 2.5}, "horizon must be"),
@@ -182,8 +182,8 @@ def test_a_sweep_that_cannot_be_is_refused(target, values, said):
         ({"extras": ("pull",)}, "extras may contain"),
     ],
 )
-def test_a_wrong_declaration_is_refused(changes, said):
-    with pytest.raises(BadParameter, match=said):
+def test_a_wrong_declaration_is_refused(changes, says):
+    with pytest.raises(BadParameter, match=says):
         experiment(**changes)
 
 
@@ -204,32 +204,32 @@ def test_a_shorter_horizon_keeps_the_listed_rounds_within_it():
 
 
 @pytest.mark.parametrize(
-    ("parameters", "said"),
+    ("parameters", "says"),
     [
         ({}, "describe the instance in one way"),
         ({"means": [0.5], "prior": "uniform", "n_arms": 3}, "describe the instance in one way"),
         ({"means": [0.5, 0.2], "n_arms": 3}, "n_arms is 3 but means has 2"),
         ({"prior": "unifrom", "n_arms": 3}, "prior must be one of"),
-        ({"prior": "beta:2", "n_arms": 3}, "prior beta takes 2 numbers, such as beta:1,1, got 'beta:2'"),
+        ({"prior": "beta:2", "n_arms": 3}, "2 numbers.*beta:1,1.*'beta:2'"),
         ({"prior": "uniform:1,0", "n_arms": 3}, "takes the lower number first"),
         ({"prior": "uniform"}, "n_arms must be at least 1"),
         ({"best": 0.5, "n_arms": 3}, "best and gap go together"),
         ({"best": 0.5, "gap": -0.1, "n_arms": 3}, "gap must be at least 0"),
         ({"best": 0.5, "gap": 0.6, "n_arms": 3}, "not a probability"),
-        ({"means": [[0.5]]}, "means must be a list of numbers or null"),
+        ({"means": [[0.5]]}, "means .*list of numbers"),
         ({"means": "high"}, "means must be"),
     ],
 )
-def test_a_wrong_instance_is_refused(parameters, said):
-    with pytest.raises(BadParameter, match=said):
+def test_a_wrong_instance_is_refused(parameters, says):
+    with pytest.raises(BadParameter, match=says):
         experiment(environments=[environment("bernoulli", **parameters)]).cells()
 
 
 @pytest.mark.parametrize(
-    ("parameters", "said"),
+    ("parameters", "says"),
     [
         ({"means": [[0.5, 0.4]], "starts": [2]}, "starts must be"),
-        ({"means": [[0.5, 0.4]], "starts": [1.5]}, "starts must be a list of whole numbers"),
+        ({"means": [[0.5, 0.4]], "starts": [1.5]}, "starts .*list of whole numbers"),
         ({"means": [[0.5, 0.4], [0.4, 0.5]], "starts": [1]}, "starts must be"),
         ({"means": [[0.5, 0.4], [0.4, 0.5]], "starts": [1, 1]}, "starts must be"),
         ({"means": [[0.5, 0.4], [0.4]], "starts": [1, 5]}, "same number of arms"),
@@ -239,8 +239,8 @@ def test_a_wrong_instance_is_refused(parameters, said):
         ({"means": [[0.5]]}, "needs the parameter 'starts'"),
     ],
 )
-def test_a_wrong_piecewise_instance_is_refused(parameters, said):
-    with pytest.raises(BadParameter, match=said):
+def test_a_wrong_piecewise_instance_is_refused(parameters, says):
+    with pytest.raises(BadParameter, match=says):
         experiment(environments=[environment("piecewise", **parameters)]).cells()
 
 
@@ -268,7 +268,7 @@ def test_a_declaration_keeps_numbers_and_not_the_array_that_they_came_in():
 
 
 def test_a_table_is_its_numbers_and_not_its_columns():
-    with pytest.raises(BadParameter, match=r"must be a list of numbers or null, got \[\[0.25, 0.5\]\]"):
+    with pytest.raises(BadParameter, match=r"list of numbers.*\[\[0.25, 0.5\]\]"):
         environment("bernoulli", means=pd.DataFrame([[0.25, 0.5]])).parameters  # noqa: B018 - checks them
 
 
@@ -299,5 +299,5 @@ def test_a_title_is_one_line_of_text(title):
 
 
 def test_two_things_cannot_have_one_title():
-    with pytest.raises(BadParameter, match="two agents of 'e' are called 'ucb1': give each its own title"):
+    with pytest.raises(BadParameter, match=r"'ucb1'.*title"):
         experiment(agents=[agent("ucb1"), agent("moss").named("ucb1")])

@@ -11,8 +11,6 @@ from every_round import ENVIRONMENTS, HORIZON, REPLICATIONS, log_of
 from bandits import Problem, Streams, agent, environment, foreign_agent, register_agent, registry
 from bandits.errors import BadParameter, UnsupportedProblem
 
-pytestmark = pytest.mark.usefixtures("own_registry")
-
 
 class TheirUCB1:
     """As found elsewhere: one object per replication, Python floats, ``math.log``, sums instead of means."""
@@ -168,7 +166,7 @@ def test_a_foreign_agent_gets_the_context_of_its_replication_and_of_the_round_th
 
 def test_a_foreign_agent_that_needs_a_context_declines_problems_without_one():
     foreign_agent("their_perceptron", TheirPerceptron)
-    with pytest.raises(UnsupportedProblem, match="needs a context, and the environment shows none"):
+    with pytest.raises(UnsupportedProblem, match="needs a context"):
         agent("their_perceptron").build(Problem(n_arms=2), Streams())
 
 

@@ -10,7 +10,6 @@ import pytest
 from bandits import Feedback, Policy, Problem, agent, environment, register_agent, register_environment, simulate
 from bandits.protocol import Agent, Environment
 
-pytestmark = pytest.mark.usefixtures("own_registry")
 METHODS = {
     kind: re.findall(r"^    - ``(\w+)\(", kind.__doc__, flags=re.M) + more
     for kind, more in {Agent: ["answer", "leading", "phases"], Environment: ["bound", "informed_action"]}.items()
@@ -46,8 +45,8 @@ class Steps:
 def with_data(cls, names, value):
     """The class with data under these names."""
 
-    def __init__(self, *given):
-        cls.__init__(self, *given)
+    def __init__(self, *arguments):
+        cls.__init__(self, *arguments)
         vars(self).update(dict.fromkeys(names, value))
 
     return type(f"{cls.__name__}WithData", (cls,), {"__init__": __init__})

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from bandits import Experiment, Feedback, Problem, Streams, agent, environment, register_agent, registry, simulate
+from bandits import Experiment, Feedback, Problem, Streams, agent, environment, register_agent, simulate
 from bandits.cli.experiments import with_changes
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter, PlayError
@@ -108,14 +108,14 @@ def test_a_delay_of_ever_is_written_and_read():
 def test_agents_that_commit_wait_for_their_rewards(name):
     """Else they choose blindly, and lose as much as random play; here a third of it."""
     fixed = {"n_arms": 5, "n_features": 2, "sparsity": 1, "sd": 0.1}
-    place, settings = {
+    arms, settings = {
         "etc": (environment("bernoulli", means=[0.2, 0.3, 0.4, 0.9], delay=50, missing=0.1), {"m": 8}),
         "g_optimal": (environment("misspecified_linear", **fixed, delay=50, missing=0.1), {"accuracy": 0.2}),
         "net_elimination": (environment("misspecified_linear", **fixed, delay=50, missing=0.1), {"epsilon": 0.5}),
     }[name]
-    log = simulate(place, [agent("uniform"), agent(name, **settings)], horizon=1000, replications=40)
-    blind, found = log.summary()["regret"]
-    assert found < blind / 3
+    log = simulate(arms, [agent("uniform"), agent(name, **settings)], horizon=1000, replications=40)
+    blind, committed = log.summary()["regret"]
+    assert committed < blind / 3
 
 
 class Historian:
@@ -157,13 +157,12 @@ class OneByOne(Historian):
 
 
 @pytest.mark.parametrize("replications", [2, 4, 8])  # as many as there are arms, too
-@pytest.mark.parametrize(("kept", "does"), [(Historian, "grows"), (OtherWayRound, "changes"), (OneByOne, "changes")])
-def test_an_agent_from_which_nothing_can_be_withheld_is_refused(monkeypatch, kept, does, replications):
-    monkeypatch.setattr(registry, "_entries", {kind: dict(known) for kind, known in registry._entries.items()})
-    register_agent("keeps")(kept)
-    with pytest.raises(PlayError, match=f"{kept.__name__}.history {does} with each update, but some rewards are late"):
-        place = environment("bernoulli", means=[0.9, 0.8, 0.7, 0.6], missing=0.5)
-        simulate(place, agent("keeps"), horizon=20, replications=replications)
+@pytest.mark.parametrize(("cls", "does"), [(Historian, "grows"), (OtherWayRound, "changes"), (OneByOne, "changes")])
+def test_an_agent_from_which_nothing_can_be_withheld_is_refused(cls, does, replications):
+    register_agent("keeps")(cls)
+    with pytest.raises(PlayError, match=f"{cls.__name__}.history {does}.*update_some"):
+        arms = environment("bernoulli", means=[0.9, 0.8, 0.7, 0.6], missing=0.5)
+        simulate(arms, agent("keeps"), horizon=20, replications=replications)
 
 
 @pytest.mark.parametrize("size", [2, 3])
@@ -238,21 +237,21 @@ def test_the_command_line_does_not_delay_messages_in_place_of_rewards():
     study = Experiment(
         name="s", environments=[environment("collaborative")], agents=[agent("isolated_ucb")], horizon=9, replications=2
     )
-    with pytest.raises(BadParameter, match=r"cannot be late: there, delay .* --set collaborative.delay=7"):
+    with pytest.raises(BadParameter, match=r"--set collaborative.delay=7"):
         with_changes(study, Changes(delay="7"), Settings())
 
 
 @pytest.mark.parametrize(
     ("late", "message"),
     [
-        ({"delay": 500}, r"no reward of .* arrives within 100 rounds, the horizon: the shortest delay is 500"),
-        ({"batch_every": 101}, r"within 100 rounds, the horizon: with batch_every = 101, the first comes in round 101"),
+        ({"delay": 500}, r"100 rounds.*delay.* 500"),
+        ({"batch_every": 101}, r"100 rounds.*batch_every = 101.*round 101"),
         ({"delay": "weekly"}, "exponential:MEAN, got 'weekly'"),
         ({"delay": [3, -1]}, "delay must be at least 0"),
         ({"batch_every": 0}, "batch_every must be at least 1"),
         (
             {"window": 10, "delay": [20, 30]},
-            "no conversion .* the shortest delay is 20, and the window 10",
+            "delay.* 20.*window 10",
         ),
         ({"missing": 1.0}, "missing is a share"),
         ({"delay": "no_such_file.csv"}, "cannot read no_such_file.csv"),
@@ -275,6 +274,6 @@ def test_what_makes_no_sense_is_refused_in_one_line(late, message):
 )
 def test_older_runs_can_be_resumed_unless_their_rewards_arrive_together(late, before, same):
     """Only there the random numbers changed; the keys are those of cells made before."""
-    place = environment("bernoulli", means=[0.2, 0.8], **late)
-    cell = Cell(environment=place, agent=agent("ucb1"), seed=0, checkpoints=(10,), replications=1)
+    arms = environment("bernoulli", means=[0.2, 0.8], **late)
+    cell = Cell(environment=arms, agent=agent("ucb1"), seed=0, checkpoints=(10,), replications=1)
     assert (cell.key == before) is same

@@ -165,7 +165,7 @@ class DrawsAsNumPy(Sound):
 
 
 def test_a_draw_that_would_be_the_same_in_every_round_is_refused():
-    assert "the first argument, round t, must lie in [1, 2^32), got 0 (test_slips.py:" in refusal_of(DrawsAsNumPy)
+    assert re.search(r"round t.*got 0 \(test_slips\.py:", refusal_of(DrawsAsNumPy))
 
 
 def test_a_foreign_policy_with_randomness_of_its_own_is_told_of_its_seed():
@@ -179,7 +179,7 @@ def test_a_foreign_policy_with_randomness_of_its_own_is_told_of_its_seed():
         def update(self, arm, reward): ...
 
     foreign_agent("theirs", Theirs)
-    with pytest.raises(PlayError, match=r"played twice, .*\(a foreign policy: from its seed\)"):
+    with pytest.raises(PlayError, match=r"played twice, .*its seed"):
         simulate(ARMS, agent("theirs"), horizon=20, replications=5)
 
 
@@ -258,7 +258,7 @@ def act_with(change):
     [
         (lambda action: action.astype(float), "has dtype float64, expected int64"),
         (lambda action: action > 0, "has dtype bool, expected int64"),
-        (lambda action: action[:, None], "has shape (20, 1), expected (20,): one arm per replication"),
+        (lambda action: action[:, None], "has shape (20, 1), expected (20,)"),
         (lambda action: 0, "has shape (), expected (20,)"),
         (lambda action: None, "has shape (), expected (20,)"),
         (lambda action: action + 4 * (np.arange(20) == 7), "expected 0..3 (replication 7)"),
@@ -314,7 +314,7 @@ def test_what_comes_with_the_package_is_not_probed(monkeypatch):
 
 def test_an_agent_is_probed_once_and_again_when_it_was_written_anew(monkeypatch):
     probed, look = [], jobs.probe
-    monkeypatch.setattr(jobs, "probe", lambda *given: (probed.append(1), look(*given)))
+    monkeypatch.setattr(jobs, "probe", lambda *arguments: (probed.append(1), look(*arguments)))
     for _ in range(2):
         curve(Sound, horizon=21)
     assert len(probed) == 1

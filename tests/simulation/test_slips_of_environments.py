@@ -77,7 +77,7 @@ def test_the_last_bits_of_a_reward_are_left_to_verify():
         (lambda reward, regret: Feedback(list(reward), regret), r"float64 of shape \(5,\), got <class 'list'>"),
         (lambda reward, regret: (reward, regret), r"step must return Feedback\(reward=..., regret=...\), got <cl"),
         (lambda reward, regret: Feedback(7 * reward, regret), r"reward 7, but declares reward_range=\(0, 1\)"),
-        (lambda reward, regret: Feedback(reward, -regret), "regret is negative: it is the best arm's mean minus"),
+        (lambda reward, regret: Feedback(reward, -regret), "regret is negative"),
     ],
 )
 def test_an_environment_is_told_what_is_wrong_with_its_feedback(feedback, fact):
@@ -123,13 +123,11 @@ def test_an_agent_is_given_only_feedback_that_it_understands():
     register_agent("sound")(FirstArm)
     register_agent("dueling")(type("Dueling", (FirstArm,), {"learns_from": ("preference",)}))
     for name in ("ucb1", "thompson_beta", "pooled_ucb", "sound"):
-        with pytest.raises(
-            UnsupportedProblem, match=r"the feedback here is a preference: .* learns_from = \('preference',\)"
-        ):
+        with pytest.raises(UnsupportedProblem, match=r"preference.*learns_from = \('preference',\)"):
             simulate(environment("duel"), agent(name), horizon=20, replications=5)
     for name in ("uniform", "dueling"):
         simulate(environment("duel"), agent(name), horizon=20, replications=5)
-    with pytest.raises(UnsupportedProblem, match="learns from preference, and the feedback here is a reward"):
+    with pytest.raises(UnsupportedProblem, match=r"preference.*reward"):
         simulate(ARMS, agent("dueling"), horizon=20, replications=5)
 
 

@@ -61,7 +61,7 @@ def train(
         settings: All settings of the recipe.
         seed: Seed of initial weights, order of data and noise.
         data: What is learnt from.
-        device: Where.
+        device: Where to train.
         checkpoint: File to go on from and to write to; the caller removes it.
         report: Called with a line at every checkpoint.
 

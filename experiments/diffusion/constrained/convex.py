@@ -206,14 +206,15 @@ def _build(member: Convex, x: Any) -> list[Any]:
     return constraints
 
 
-def _excess_of(one: Any) -> Any:
+def _excess_of(constraint: Any) -> Any:
     """What a violation of a constraint of cvxpy exceeds, entry by entry."""
-    if isinstance(one, cp.constraints.Inequality):
-        return cp.pos(one.expr)
-    if isinstance(one, cp.constraints.Equality | cp.constraints.Zero):
-        return cp.abs(one.expr)
+    if isinstance(constraint, cp.constraints.Inequality):
+        return cp.pos(constraint.expr)
+    if isinstance(constraint, cp.constraints.Equality | cp.constraints.Zero):
+        return cp.abs(constraint.expr)
     raise ConstraintError(
-        f"no solver satisfied all constraints; which exclude each other is only known of <=, >= and ==, not of {one}"
+        "no solver satisfied all constraints; which exclude each other is only known of <=, >= and ==, not of "
+        f"{constraint}"
     )
 
 

@@ -195,7 +195,7 @@ def _opened(path: Path, files: tuple[tuple[Path, int, int], ...]) -> Pictures:
         return Encoded([f"row {row} of {name}" for row in range(len(content))], lambda row: content[row].as_py())
     if path.suffix.lower() in TENSOR_FILES and path.is_file():
         return Stacked(*_tensor_in(path))
-    images = [one for one, *_ in files if one.suffix.lower() in IMAGE_FILES]
+    images = [file for file, *_ in files if file.suffix.lower() in IMAGE_FILES]
     if not images:
         kinds = "no file that ends in" if path.is_dir() else "none of the endings"
         also = "" if path.is_dir() else f", {', '.join(TENSOR_FILES)}, .parquet"

@@ -68,8 +68,8 @@ def test_the_window_of_least_error_is_where_a_search_has_found_it(examples, lips
 
 
 def learnt(lipschitz, noise_std):
-    given = {"lipschitz": lipschitz, "noise_std": noise_std, "examples": 50, "contexts": 32, "steps": 120}
-    rows = TrialJob(TrialCell(trial("attention_window", **given), 1, 2)).run(0, 2).rows.to_pandas()
+    parameters = {"lipschitz": lipschitz, "noise_std": noise_std, "examples": 50, "contexts": 32, "steps": 120}
+    rows = TrialJob(TrialCell(trial("attention_window", **parameters), 1, 2)).run(0, 2).rows.to_pandas()
     return rows[rows["metric"] == "kappa"]["value"].to_numpy()
 
 

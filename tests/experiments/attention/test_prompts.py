@@ -19,8 +19,8 @@ D, EXAMPLES = 3, 6
 
 def contexts(count=4):
     basis = torch.eye(D)[None]
-    given = {"function": "affine", "examples": EXAMPLES, "basis": basis, "lipschitz": 1.0, "noise_std": 0.1}
-    return draw_contexts(Noise(0, [0]), count, **given)
+    parameters = {"function": "affine", "examples": EXAMPLES, "basis": basis, "lipschitz": 1.0, "noise_std": 0.1}
+    return draw_contexts(Noise(0, [0]), count, **parameters)
 
 
 def test_the_query_is_answered_from_all_examples_and_not_from_a_label_of_its_own():
@@ -50,8 +50,8 @@ def test_one_head_whose_keys_read_x_and_whose_values_read_y_is_softmax_attention
         layer.c_attn.weight.copy_(torch.cat([query, key, value], 1))
         layer.c_attn.bias.copy_(bias)
         layer.c_proj.weight.copy_(torch.eye(width))
-        found = layer(tokens(x, y, q))[0][:, -1, 0]
-    assert torch.allclose(found, attend(x, y, q @ M.T), atol=1e-5)
+        predicted = layer(tokens(x, y, q))[0][:, -1, 0]
+    assert torch.allclose(predicted, attend(x, y, q @ M.T), atol=1e-5)
 
 
 def test_a_model_from_a_folder_learns_to_read_contexts(tmp_path):

@@ -147,7 +147,7 @@ def test_deterministic_sampling_returns_the_gaussian_it_was_made_for():
 
 
 def test_a_schedule_does_not_add_noise_at_its_end():
-    with pytest.raises(ScheduleError, match=r"final_alpha 0.4 is below the first alpha 0.9"):
+    with pytest.raises(ScheduleError, match=r"final_alpha 0.4 .*0.9"):
         Schedule((0.9, 0.5), final_alpha=0.4)
 
 

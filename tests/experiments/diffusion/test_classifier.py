@@ -40,8 +40,8 @@ def test_it_does_not_see_what_an_image_does_not_show(classifier):
 
 def test_agreement_is_one_where_the_largest_logit_is_the_labels():
     logits = torch.tensor([[0.0, 2.0, 1.0], [3.0, 2.0, 1.0], [0.0, 0.0, 1.0]])
-    found = classifier_agreement(lambda x: x, logits, torch.tensor([1, 1, 2]))
-    assert (found.tolist(), found.dtype) == ([1.0, 0.0, 1.0], torch.float64)
+    agreement = classifier_agreement(lambda x: x, logits, torch.tensor([1, 1, 2]))
+    assert (agreement.tolist(), agreement.dtype) == ([1.0, 0.0, 1.0], torch.float64)
 
 
 def test_a_trial_logs_the_agreement_of_each_image_beside_that_of_the_true_ones(
@@ -51,14 +51,14 @@ def test_a_trial_logs_the_agreement_of_each_image_beside_that_of_the_true_ones(
     digits, replications = load_digits(), range(190, 230)
     images = [r % 200 for r in replications]
     truth = classifier_agreement(classifier.model, digits.test[images], digits.test_labels[images])
-    found = {}
+    agreement = {}
     for method in ("codec_ceiling", "zero_fill"):
         batch = Batch(1, replications, torch.device("cpu"))
         RestoreDigits(method=method, operator="box", training=0.05).run(batch)
-        found[method] = {metric: values for _, metric, values in batch.rows}
-        assert set(found[method]["classifier_agreement"]) <= {0.0, 1.0}
-    assert found["codec_ceiling"]["truth_agreement"].tolist() == truth.tolist()
-    ceiling, zeros = (found[method]["classifier_agreement"].mean() for method in ("codec_ceiling", "zero_fill"))
+        agreement[method] = {metric: values for _, metric, values in batch.rows}
+        assert set(agreement[method]["classifier_agreement"]) <= {0.0, 1.0}
+    assert agreement["codec_ceiling"]["truth_agreement"].tolist() == truth.tolist()
+    ceiling, zeros = (agreement[method]["classifier_agreement"].mean() for method in ("codec_ceiling", "zero_fill"))
     assert truth.mean() > 0.9 > zeros + 0.1
     assert truth.mean() >= ceiling > zeros
 

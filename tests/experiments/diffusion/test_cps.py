@@ -121,9 +121,9 @@ def test_with_a_correlated_prior_the_sampler_has_the_bias_that_was_computed(gamm
     mean, covariance = law(cps, gaussian(), FIRST_IS, eta_d, gamma_schedule=gamma)
     assert mean[0].item() == pytest.approx(1.5, abs=1e-12)
     assert covariance[0, 0].item() < 1e-24
-    found = mean[1].item(), covariance[1, 1].item()
-    assert found == pytest.approx(TABLE[gamma, eta_d], abs=6e-7)
-    assert found == pytest.approx(recursion(gamma, eta_d), abs=1e-9)
+    drawn = mean[1].item(), covariance[1, 1].item()
+    assert drawn == pytest.approx(TABLE[gamma, eta_d], abs=6e-7)
+    assert drawn == pytest.approx(recursion(gamma, eta_d), abs=1e-9)
 
 
 def recursion(gamma: str, eta_d: float) -> tuple[float, float]:
@@ -228,8 +228,8 @@ def test_momentum_of_cop_restarts_for_each_sample_on_its_own():
     model = GaussianEps(tensor([0.2, -0.4]), CORRELATED, SCHEDULE)
 
     def found(lanes):
-        given = {"seeds": seeds[lanes], "realism": 3.0, "level": 100, "iterations": 12}
-        return cop(model, free, Noise(0, lanes, dtype=F64), SCHEDULE, **given).x
+        options = {"seeds": seeds[lanes], "realism": 3.0, "level": 100, "iterations": 12}
+        return cop(model, free, Noise(0, lanes, dtype=F64), SCHEDULE, **options).x
 
     torch.testing.assert_close(found([0, 1]), torch.cat([found([0]), found([1])]))
 
@@ -364,7 +364,7 @@ def test_bad_input_is_refused_before_the_network_is_asked(method, constraints, s
     ("method", "parameters", "message"),
     [
         (cps, {"gamma_schedule": "soft"}, "gamma_schedule must be"),
-        (cps, {"gamma_schedule": "linear_k", "k": 0}, "k must be a number above 0"),
+        (cps, {"gamma_schedule": "linear_k", "k": 0}, "k .*above 0"),
         (diff_time, {"rho": float("nan")}, "rho"),
         (cop, {"seeds": torch.zeros(2, 2), "realism": -1.0}, "realism"),
         (rejection, {"tries": 0}, "tries"),

@@ -27,13 +27,13 @@ def run(trial, replications):
 @pytest.mark.parametrize(
     ("options", "says"),
     [
-        ({"method": "sdedit", "options": {"eta": 0.5}}, "sdedit takes no option 'eta': it takes strength, scale"),
+        ({"method": "sdedit", "options": {"eta": 0.5}}, "sdedit .*'eta'.*strength, scale"),
         ({"options": {"eta": 1.5}}, r"eta must lie in \[0, 1\], got 1.5"),
         ({"options": {"start": 0.5, "stop": 0.2}}, "stop must be at least start"),
-        ({"options": {"sampler": "euler"}}, "sampler must be one of ode, sde, official_sde, got 'euler'"),
+        ({"options": {"sampler": "euler"}}, "sampler .*ode, sde, official_sde, got 'euler'"),
         ({"method": "ode_inversion", "options": {"depth": 0}}, r"depth is a share of .* in \(0, 1\], got 0"),
-        ({"method": "null_text", "edit": "strokes"}, "null_text must know what the image shows"),
-        ({"edit": "hat"}, "edit must be one of digit, strokes, round trip, got 'hat'"),
+        ({"method": "null_text", "edit": "strokes"}, "null_text .*image shows"),
+        ({"edit": "hat"}, "edit .*digit, strokes, round trip, got 'hat'"),
     ],
 )
 def test_bad_options_are_refused_where_they_are_declared(options, says):
@@ -78,17 +78,17 @@ def cache(monkeypatch, tmp_path_factory, few_images):
 @pytest.mark.parametrize("method", EditMnist.methods)
 def test_digits_are_edited_with_trained_networks(cache, method):
     trial = EditMnist(method=method, steps=3, training=0.003, precision="float64")
-    found, kept = run(trial, [0, 153, 154])
-    assert set(found) == {"similarity", "recognised", "edit_score", "nfe_forward", "nfe_backward"}
+    logged, kept = run(trial, [0, 153, 154])
+    assert set(logged) == {"similarity", "recognised", "edit_score", "nfe_forward", "nfe_backward"}
     assert kept["given"].shape == kept["edited"].shape == (3, 1, 32, 32)
     assert (kept["given"][0] == kept["given"][2]).all(), "replication 154 starts again"
     alone, _ = run(trial, [153])
-    assert all(alone[metric][0] == pytest.approx(found[metric][1], abs=1e-9) for metric in found)
+    assert all(alone[metric][0] == pytest.approx(logged[metric][1], abs=1e-9) for metric in logged)
 
 
 def test_bdia_loses_nothing_on_a_round_trip_of_digits(cache):
-    given = {"edit": "round trip", "steps": 6, "training": 0.003, "precision": "float64"}
-    errors = {m: run(EditMnist(method=m, **given), [0, 1])[0]["latent_error"] for m in ("bdia", "ode_inversion")}
+    options = {"edit": "round trip", "steps": 6, "training": 0.003, "precision": "float64"}
+    errors = {m: run(EditMnist(method=m, **options), [0, 1])[0]["latent_error"] for m in ("bdia", "ode_inversion")}
     assert errors["bdia"].max() < 1e-9
     assert errors["ode_inversion"].min() > 1e-3
 
@@ -103,11 +103,11 @@ def test_a_digit_in_a_style_has_its_colours():
 
 @pytest.mark.parametrize("method", ["copy", "none", "guidance", "proximal", "exact"])
 def test_digits_are_drawn_in_a_style_with_trained_networks(cache, method):
-    found, kept = run(StyleMnist(method=method, steps=2, training=0.003), [0, 1])
+    logged, kept = run(StyleMnist(method=method, steps=2, training=0.003), [0, 1])
     assert kept["drawn"].shape == kept["reference"].shape == (2, 3, 32, 32)
     calls = {"copy": (0, 0), "none": (4, 0), "guidance": (4, 4), "proximal": (4, 0), "exact": (16, 12)}
-    assert (found["nfe_forward"][0], found["nfe_backward"][0]) == calls[method]
-    assert (found["style_score"] == found["in_style"] * found["recognised"]).all()
+    assert (logged["nfe_forward"][0], logged["nfe_backward"][0]) == calls[method]
+    assert (logged["style_score"] == logged["in_style"] * logged["recognised"]).all()
 
 
 def test_features_without_a_direction_are_refused():

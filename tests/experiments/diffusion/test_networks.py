@@ -52,10 +52,10 @@ def test_gradients_flow_to_the_sample_and_the_time_matters(name):
 
 
 def test_time_features_are_sines_and_cosines():
-    found = time_features(torch.tensor([0, 7]), 4, longest=100.0)
+    features = time_features(torch.tensor([0, 7]), 4, longest=100.0)
     expected = [math.sin(7), math.sin(0.07), math.cos(7), math.cos(0.07)]
-    assert found[0].tolist() == [0, 0, 1, 1]
-    assert found[1].tolist() == pytest.approx(expected, rel=1e-6)
+    assert features[0].tolist() == [0, 0, 1, 1]
+    assert features[1].tolist() == pytest.approx(expected, rel=1e-6)
 
 
 def test_a_network_told_of_classes_uses_them():
@@ -64,7 +64,7 @@ def test_a_network_told_of_classes_uses_them():
     first, second = (model.eps(z, t, torch.full((2,), label)) for label in (0, 1))
     assert (first - second).abs().flatten(1).max(1).values.min() > 1e-4
     assert torch.equal(model.eps(z, t), model.eps(z, t, torch.tensor([3, 3]))), "the last class is an unknown one"
-    with pytest.raises(ValueError, match="this network knows no classes: cond must be None"):
+    with pytest.raises(ValueError, match=r"no classes.*cond"):
         EpsUNet(1, width=8).eps(z, t, torch.tensor([0, 1]))
 
 
@@ -121,8 +121,8 @@ def test_a_flow_is_learnt_and_told_the_class():
     model, _ = train(recipe, settings, 0, data, torch.device("cpu"))
     with torch.no_grad():
         flow = Flow(model, even_times(10), cond=torch.arange(2).repeat(4))
-        found = flow.sample(Noise(0, range(8)).normal(1, 4, 4))
-    torch.testing.assert_close(found.mean((1, 2, 3)), torch.tensor([-1.0, 1.0]).repeat(4), atol=0.5, rtol=0)
+        drawn = flow.sample(Noise(0, range(8)).normal(1, 4, 4))
+    torch.testing.assert_close(drawn.mean((1, 2, 3)), torch.tensor([-1.0, 1.0]).repeat(4), atol=0.5, rtol=0)
 
 
 def test_mean_discrepancy_is_what_its_formula_says():

@@ -124,9 +124,9 @@ def test_box_hides_the_centre():
 
 def test_kernels_sum_to_one_and_have_their_width():
     kernel = gaussian_kernel(61, 3.0)[0]
-    place = torch.arange(61) - 30.0
+    offset = torch.arange(61) - 30.0
     assert float(kernel.sum()) == pytest.approx(1)
-    assert float((kernel.sum(0) * place**2).sum()) == pytest.approx(9, rel=1e-6)
+    assert float((kernel.sum(0) * offset**2).sum()) == pytest.approx(9, rel=1e-6)
     moved = motion_kernel(noise(0, 1), 15)
     assert moved.sum((1, 2)).tolist() == pytest.approx([1, 1])
     assert (moved >= 0).all()

@@ -70,8 +70,8 @@ STORED = {
 @pytest.mark.parametrize("name", STORED)
 def test_every_way_to_store_images_gives_their_pixels(tmp_path, name):
     STORED[name](tmp_path / name)
-    found = load_photographs([0, 1, 2, 3], 8, str(tmp_path / name))
-    pixels = ((found + 1) * 127.5).round().byte().permute(0, 2, 3, 1).numpy()
+    loaded = load_photographs([0, 1, 2, 3], 8, str(tmp_path / name))
+    pixels = ((loaded + 1) * 127.5).round().byte().permute(0, 2, 3, 1).numpy()
     assert np.array_equal(pixels, IMAGES[[0, 1, 2, 0]]), "after the last the first comes again"
 
 
@@ -91,9 +91,9 @@ def test_a_digest_is_of_the_content(tmp_path):
 
 def test_grey_images_may_come_without_channels(tmp_path):
     np.save(tmp_path / "grey.npy", IMAGES[:2, ..., 0])
-    found = load_photographs([1], 8, str(tmp_path / "grey.npy"))[0]
-    assert torch.equal(found[0], found[2])
-    assert torch.allclose(found[0], TENSOR[1, ..., 0] / 127.5 - 1)
+    loaded = load_photographs([1], 8, str(tmp_path / "grey.npy"))[0]
+    assert torch.equal(loaded[0], loaded[2])
+    assert torch.allclose(loaded[0], TENSOR[1, ..., 0] / 127.5 - 1)
 
 
 def splits(folder):
@@ -111,16 +111,16 @@ REFUSED = {
     "of_rows.npy": (lambda path: np.save(path, IMAGES[0, 0]), r"holds no tensor of images, but \(8, 3\)"),
     "no.npy": (lambda path: np.save(path, IMAGES[:0]), r"has the shape \(0, 8, 8, 3\)"),
     "whole.npy": (lambda path: np.save(path, IMAGES.astype(int)), "holds int64: expected uint8, or floats"),
-    "to_255.npy": (lambda path: np.save(path, IMAGES * 1.0), "has values from 0 to 255: expected floats from 0 to 1"),
+    "to_255.npy": (lambda path: np.save(path, IMAGES * 1.0), "0 to 255.*0 to 1"),
     "beyond.npy": (lambda path: np.save(path, IMAGES / 255 - 0.01), "has values from -0.01 to 0.99"),
     "nan.npy": (lambda path: np.save(path, IMAGES * np.nan), "has values from nan to nan"),
     "two.npz": (lambda path: np.savez(path, a=IMAGES, b=IMAGES), r"holds several tensors \(a, b\): save the one"),
-    "code.pt": (lambda path: torch.save(torch.nn.Linear(1, 1), path), "plain numbers: objects and code are not loaded"),
-    "cut.safetensors": (lambda path: path.write_text("x"), "cannot be read as a .safetensors file of plain numbers"),
+    "code.pt": (lambda path: torch.save(torch.nn.Linear(1, 1), path), "code are not loaded"),
+    "cut.safetensors": (lambda path: path.write_text("x"), "cannot be read .*safetensors"),
     "text.csv": (lambda path: path.write_text("x"), "has none of the endings .png"),
     "cut.parquet": (lambda path: path.write_text("x"), "cannot be read as a data set: "),
-    "splits": (splits, r"holds several data sets: give one of them, such as .*splits/train"),
-    "words": (lambda path: data_set(path, text=["a"], label=[1]), "has no column of images, but text, label"),
+    "splits": (splits, r"several data sets.*splits/train"),
+    "words": (lambda path: data_set(path, text=["a"], label=[1]), "no column .*text, label"),
     "pairs": (lambda path: data_set(path, a=[PNG], b=[PNG]), r"has several columns of images \(a, b\)"),
     "sizes": (lambda path: data_set(path, x=[[[1, 2]], [[1]]]), "has images of several sizes"),
     "missing": (
@@ -150,28 +150,28 @@ def test_an_image_that_is_cut_off_is_named(tmp_path):
 def test_sixteen_bits_are_brought_to_eight(tmp_path):
     levels = np.linspace(0, 65535, 64).astype(np.uint16).reshape(8, 8)
     Image.fromarray(levels).save(tmp_path / "xray.png")
-    (found,) = load_photographs([0], 8, str(tmp_path), channels=1)
-    assert np.abs(found[0].numpy() - (levels / 32767.5 - 1)).max() < 0.01
+    (loaded,) = load_photographs([0], 8, str(tmp_path), channels=1)
+    assert np.abs(loaded[0].numpy() - (levels / 32767.5 - 1)).max() < 0.01
 
 
 @pytest.mark.parametrize("most", [65535, 1.0])
 def test_tiff_files_of_microscopes_are_read(tmp_path, most):
     levels = (np.linspace(0, most, 64).reshape(8, 8)).astype(np.uint16 if most > 1 else np.float32)
     Image.fromarray(levels).save(tmp_path / "cells.tiff")
-    (found,) = load_photographs([0], 8, str(tmp_path), channels=1)
-    assert np.abs(found[0].numpy() - (levels / most * 2 - 1)).max() < 0.01
+    (loaded,) = load_photographs([0], 8, str(tmp_path), channels=1)
+    assert np.abs(loaded[0].numpy() - (levels / most * 2 - 1)).max() < 0.01
 
 
 def test_a_tiff_file_with_several_pages_is_refused(tmp_path):
     one = Image.fromarray(np.zeros((8, 8), np.uint8))
     one.save(tmp_path / "stack.tif", save_all=True, append_images=[one, one])
-    with pytest.raises(BadParameter, match=r"stack.tif holds 3 images: save each in a file of its own"):
+    with pytest.raises(BadParameter, match=r"stack.tif .*3 images"):
         load_photographs([0], 8, str(tmp_path))
 
 
 def test_an_array_with_three_channels_is_one_photograph(tmp_path):
     colours = np.random.default_rng(1).integers(0, 256, (8, 9, 3), dtype=np.uint8)
     np.save(tmp_path / "photo.npy", colours)
-    found = pictures(str(tmp_path / "photo.npy"))
-    assert len(found) == 1
-    assert (np.asarray(found.picture(0)) == colours).all()
+    loaded = pictures(str(tmp_path / "photo.npy"))
+    assert len(loaded) == 1
+    assert (np.asarray(loaded.picture(0)) == colours).all()

@@ -102,9 +102,9 @@ def test_as_many_steps_as_indices_start_at_the_last_one(pipeline):
 
 @pytest.mark.parametrize("changes", [{"dtype": "bfloat16"}, {"dtype": "float64"}, {"checkpointing": True}])
 def test_number_format_and_checkpointing_change_little(pipeline, changes):
-    given = {"model": str(pipeline), "operator": "box", "steps": 3}
-    plain = restored(RestorePhotographs(**given), [0])
-    other = restored(RestorePhotographs(**given, **changes), [0])
+    parameters = {"model": str(pipeline), "operator": "box", "steps": 3}
+    plain = restored(RestorePhotographs(**parameters), [0])
+    other = restored(RestorePhotographs(**parameters, **changes), [0])
     tolerance = 0.2 if changes.get("dtype") == "bfloat16" else 1e-5
     assert float((plain - other).abs().max()) < tolerance * float(plain.abs().max())
     assert ("dtype" in changes) is not torch.equal(plain, other)
@@ -119,10 +119,10 @@ def test_a_batch_that_does_not_fit_is_halved(pipeline, monkeypatch):
     cell = TrialCell(trial("restore_photographs", model=str(pipeline), steps=2, operator="box"), 0, 4)
     expected = TrialJob(cell, batch=1).run(0, 4)
     monkeypatch.setattr(restoration, "restore", tight)
-    found = TrialJob(cell).run(0, 4)
-    (note,) = found.facts["notes"]
+    output = TrialJob(cell).run(0, 4)
+    (note,) = output.facts["notes"]
     assert cell.label in note and "out of memory with 2" in note
-    assert found.rows.equals(expected.rows)
+    assert output.rows.equals(expected.rows)
 
 
 def test_pictures_for_the_report_are_small_and_coarse(pipeline):
@@ -203,10 +203,10 @@ def test_experiments_on_a_pipeline_hold_in_both_sizes(pipeline):
 def test_a_published_example_of_each_method_on_a_real_pipeline(method, operator, steps):
     """The settings of `weights_of` on one photograph: what was measured is fitted better than by the codec alone."""
     device = torch.device("cuda" if torch.cuda.is_available() else "cpu")
-    found = {}
+    by_method = {}
     for one in (method, "codec_ceiling", "zero_fill"):
-        given = {"options": weights_of(one, operator), "factor": 8}
+        parameters = {"options": weights_of(one, operator), "factor": 8}
         batch = Batch(1, [0], device)
-        RestorePhotographs(method=one, operator=operator, steps=steps, model=REAL, **given).run(batch)
-        found[one] = {metric: float(value[0]) for _, metric, value in batch.rows}
-    assert found["zero_fill"]["psnr"] < found[method]["psnr"] < found["codec_ceiling"]["psnr"]
+        RestorePhotographs(method=one, operator=operator, steps=steps, model=REAL, **parameters).run(batch)
+        by_method[one] = {metric: float(value[0]) for _, metric, value in batch.rows}
+    assert by_method["zero_fill"]["psnr"] < by_method[method]["psnr"] < by_method["codec_ceiling"]["psnr"]

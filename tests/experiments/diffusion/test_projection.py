@@ -118,8 +118,8 @@ def test_a_penalty_with_a_formula_is_what_the_solver_finds(name, weight):
     groups, equal = penalties.groups_of(constraints.linear), constraints.equal.numpy()
     for lane, point in enumerate(x.flatten(1).numpy()):
         own = (part[lane % len(part)].numpy() for part in (constraints.rows, constraints.bounds))
-        found = penalties.nearest_penalised(*own, equal, groups, point, weight)
-        close(constraints.penalised(x, weight)[lane].flatten(), found)
+        solution = penalties.nearest_penalised(*own, equal, groups, point, weight)
+        close(constraints.penalised(x, weight)[lane].flatten(), solution)
 
 
 def test_nothing_near_costs_less_than_the_penalised_projection():
@@ -170,8 +170,8 @@ def test_projecting_tells_what_is_feasible_as_a_linear_program_does(seed):
             answers.append((True, expected))
         except InfeasibleError:
             answers.append((False, expected))
-    assert all(found == expected for found, expected in answers)
-    assert 1 <= sum(found for found, _ in answers) <= 11, "both kinds occur"
+    assert all(feasible == expected for feasible, expected in answers)
+    assert 1 <= sum(feasible for feasible, _ in answers) <= 11, "both kinds occur"
 
 
 @pytest.mark.parametrize("scale", [1e8, 1e40, 1e120])
@@ -304,8 +304,8 @@ def test_cvxpy_steps_in_where_daqp_gives_up(monkeypatch):
 
     def gives_up_once(*arguments, **settings):
         calls.append(arguments)
-        found, value, status, facts = solve(*arguments, **settings)
-        return found, value, -2 if len(calls) == 3 else status, facts
+        solution, value, status, facts = solve(*arguments, **settings)
+        return solution, value, -2 if len(calls) == 3 else status, facts
 
     monkeypatch.setattr(daqp, "solve", gives_up_once)
     torch.testing.assert_close(constraints.project(x), expected, atol=1e-5, rtol=0)

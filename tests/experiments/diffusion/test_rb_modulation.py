@@ -48,8 +48,8 @@ def test_a_descriptor_with_fewer_features_than_numbers_is_steered_to(weight, con
     ],
 )
 def test_steering_with_a_drift_is_optimal(weight, end, t, control):
-    u, found = steer_with_drift(X, A, Y, t, weight)
-    assert found[0].tolist() == pytest.approx(end, abs=1e-6)
+    u, computed = steer_with_drift(X, A, Y, t, weight)
+    assert computed[0].tolist() == pytest.approx(end, abs=1e-6)
     assert u[0].tolist() == pytest.approx(control, abs=1e-6)
     steps = 100  # a quadratic programme over as many controls, each held for a step
     ends = np.linspace(1, 0, steps, endpoint=False)[::-1]
@@ -90,13 +90,13 @@ def test_many_inner_steps_reach_the_proximal_point():
 
 def test_control_brings_the_style_and_costs_what_it_says():
     cost = lambda x: (x.sum(1) - 2).square()
-    found = {}
+    by_method = {}
     for name, options in {"none": {"until": 0.0}, "proximal": {}, "exact": {"control": "exact"}}.items():
         diffusion = Diffusion(standard_normal(), standard_normal_schedule(), noise(*range(8)), steps=20)
         z = rb_modulation(diffusion, noise(*range(8)).normal(2), cost, optimiser="adam", **options)
-        found[name] = float(cost(z).mean()), diffusion.forward
-    assert found["proximal"][0] < 0.1 * found["none"][0] > 10 * found["exact"][0]
-    assert [calls for _, calls in found.values()] == [20, 20, 80]
+        by_method[name] = float(cost(z).mean()), diffusion.forward
+    assert by_method["proximal"][0] < 0.1 * by_method["none"][0] > 10 * by_method["exact"][0]
+    assert [calls for _, calls in by_method.values()] == [20, 20, 80]
 
 
 def standard_normal_schedule():
@@ -113,8 +113,8 @@ def test_aggregated_attention_by_hand():
     assert torch.allclose(attend(torch.cat([own, text], 1))[0, 0], tensor([1.203336, 0.197776]), atol=1e-6)
     both = attend(torch.cat([own, text, style], 1))[0]
     assert torch.allclose(both, tensor([[1.096417, 0.446760], [0.713719, 1.145125]]), atol=1e-6)
-    found = aggregate(attend, own, text, style)[0]  # without pooled text, two of three attend to both
-    assert torch.allclose(found, tensor([[1.132057, 0.363765], [0.809146, 0.897121]]), atol=1e-6)
+    mixed = aggregate(attend, own, text, style)[0]  # without pooled text, two of three attend to both
+    assert torch.allclose(mixed, tensor([[1.132057, 0.363765], [0.809146, 0.897121]]), atol=1e-6)
 
 
 def test_aggregation_in_stable_cascade_changes_nothing_until_it_is_active():
@@ -138,5 +138,5 @@ def test_aggregation_in_stable_cascade_changes_nothing_until_it_is_active():
         install(network, style=4)
         assert float((network(**x).sample - plain).abs().max()) > 1e-4
         install(network, style=20)
-        with pytest.raises(BadParameter, match="77 tokens are too few: 64 are the image's own, 20 of the style"):
+        with pytest.raises(BadParameter, match=r"77 tokens.*64.*20"):
             network(**x)

@@ -34,23 +34,23 @@ def test_aggregation_is_plain_attention_where_prompt_and_reference_say_the_same(
 def test_ways_to_attend_differ_by_the_reference_alone(flow):
     y, t, digit = torch.randn(3, SIZE), torch.rand(3), torch.tensor([0, 1, 10])
     references = torch.randn(3, SIZE)
-    found = {mix: flow.u(y, t, Prompt(digit, references, mix)) for mix in (together, aggregate)}
-    assert found[together].shape == (3, SIZE)
-    assert float((found[together] - found[aggregate]).abs().max()) > 1e-3
+    velocities = {mix: flow.u(y, t, Prompt(digit, references, mix)) for mix in (together, aggregate)}
+    assert velocities[together].shape == (3, SIZE)
+    assert float((velocities[together] - velocities[aggregate]).abs().max()) > 1e-3
     other = flow.u(y, t, Prompt(digit, references.roll(1, 0)))
-    assert float((found[together] - other).abs().max()) > 1e-3
+    assert float((velocities[together] - other).abs().max()) > 1e-3
 
 
 def test_each_image_is_its_own_reference_in_training_and_a_share_is_hidden():
-    recipe, told = RECIPES["prompted_flow"], []
+    recipe, conditions = RECIPES["prompted_flow"], []
 
     def model(y, t, prompt):
-        told.append(prompt)
+        conditions.append(prompt)
         return torch.zeros_like(y)
 
     latents, digits = torch.randn(400, *SHAPE), torch.arange(400) % 10
     loss = recipe.loss(model, (latents, digits), Draws(0, 0, torch.device("cpu")), recipe.settings)
-    (prompt,) = told
+    (prompt,) = conditions
     hidden = (prompt.reference == 0).all(1)
     assert 150 < int(hidden.sum()) < 250
     assert torch.equal(prompt.reference[~hidden, :-6], latents[~hidden].flatten(1))

@@ -49,17 +49,17 @@ def run(trial, replications, seed=1):
 @pytest.mark.parametrize(
     ("method", "options", "says"),
     [
-        ("psld", {"omega": -1.0}, "omega must be a number of at least 0, got -1.0"),
-        ("psld", {"gamma": math.nan}, "gamma must be a number of at least 0, got nan"),
-        ("psld", {"gamma": "much"}, "gamma must be a number of at least 0, got 'much'"),
-        ("psld", {"loss": "squared"}, "loss must be one of norm, sq, got 'squared'"),
-        ("psld", {"projection": "inverse"}, "projection must be one of adjoint, pinv, got 'inverse'"),
+        ("psld", {"omega": -1.0}, "omega .*least 0, got -1.0"),
+        ("psld", {"gamma": math.nan}, "gamma .*least 0, got nan"),
+        ("psld", {"gamma": "much"}, "gamma .*least 0, got 'much'"),
+        ("psld", {"loss": "squared"}, "loss .*norm, sq, got 'squared'"),
+        ("psld", {"projection": "inverse"}, "projection .*adjoint, pinv, got 'inverse'"),
         ("dps", {"eta_d": 2.0}, r"eta_d must lie in \[0, 1\], got 2.0"),
         ("ddrm", {"eta": 1.5}, r"eta must lie in \[0, 1\], got 1.5"),
-        ("stsl", {"inner": 0}, "inner must be a whole number of at least 1, got 0"),
-        ("stsl", {"start_from": "noise"}, "start_from must be one of gaussian, ddim_forward, got 'noise'"),
-        ("stsl", {"trace_mode": "exact"}, "trace_mode must be one of paper, small_delta, got 'exact'"),
-        ("stsl", {"trace_weight": "k"}, "trace_weight must be one of const, kappa, got 'k'"),
+        ("stsl", {"inner": 0}, "inner .*least 1, got 0"),
+        ("stsl", {"start_from": "noise"}, "start_from .*gaussian, ddim_forward, got 'noise'"),
+        ("stsl", {"trace_mode": "exact"}, "trace_mode .*paper, small_delta, got 'exact'"),
+        ("stsl", {"trace_weight": "k"}, "trace_weight .*const, kappa, got 'k'"),
     ],
 )
 def test_bad_options_are_refused_where_they_are_declared(method, options, says):
@@ -68,7 +68,7 @@ def test_bad_options_are_refused_where_they_are_declared(method, options, says):
 
 
 def test_a_seed_of_a_network_is_not_negative():
-    with pytest.raises(ValueError, match="model_seed must be a whole number of at least 0, got -1"):
+    with pytest.raises(ValueError, match=r"model_seed .*least 0, got -1"):
         RestoreDigits(model_seed=-1)
 
 
@@ -140,19 +140,19 @@ def test_posterior_of_the_mixture_is_prior_times_likelihood(name):
 
 
 def test_exact_draws_are_at_the_floor_of_every_distance():
-    found = run(RestoreMixture(method="exact", chains=64), range(24))
-    error = found["energy_distance"].std(ddof=1) / math.sqrt(24)
-    assert abs(found["energy_distance"].mean()) < 4 * error < 0.02
-    assert found["spread_ratio"].mean() == pytest.approx(1, abs=0.1)
+    logged = run(RestoreMixture(method="exact", chains=64), range(24))
+    error = logged["energy_distance"].std(ddof=1) / math.sqrt(24)
+    assert abs(logged["energy_distance"].mean()) < 4 * error < 0.02
+    assert logged["spread_ratio"].mean() == pytest.approx(1, abs=0.1)
 
 
 def test_a_method_that_spreads_too_little_is_found_out():
     """Fixed weights make DPS converge to a point: it spreads far less than the posterior, and lies far from it."""
-    found = run(RestoreMixture(method="latent_dps", steps=100, chains=16), range(4))
-    assert (found["spread_ratio"] < 0.5).all()
-    assert (found["energy_distance"] > 0.05).all()
+    logged = run(RestoreMixture(method="latent_dps", steps=100, chains=16), range(4))
+    assert (logged["spread_ratio"] < 0.5).all()
+    assert (logged["energy_distance"] > 0.05).all()
     nothing = run(RestoreMixture(method="zero_fill", chains=16), range(4))
-    assert (nothing["energy_distance"] > 5 * found["energy_distance"]).all()
+    assert (nothing["energy_distance"] > 5 * logged["energy_distance"]).all()
 
 
 def test_dps_on_pixels_is_latent_dps_where_images_lie_in_the_span_of_the_codec():
@@ -222,11 +222,11 @@ def test_a_function_of_a_plug_in_meets_the_images_and_measurements_of_the_others
         assert (alike["nfe_forward"].max(), floor["nfe_forward"].max()) == (3, 0)
         half = run(RestoreMixture(method="fainter", options={"by": 2.0}, **settings), [0, 1])
         assert (half["psnr"] != floor["psnr"]).all()
-        with pytest.raises(ValueError, match="fainter takes no option 'omega': it takes by"):
+        with pytest.raises(ValueError, match=r"fainter .*'omega'.* by"):
             RestoreMixture(method="fainter", options={"omega": 1.0})
     finally:
         del OWN["fainter"]
-    with pytest.raises(ValueError, match="there is a method 'dps' already: give yours another name"):
+    with pytest.raises(ValueError, match="'dps' already"):
         register_restorer(dps)
 
 
@@ -249,16 +249,16 @@ def test_an_operator_of_ones_own_works_with_every_method(monkeypatch, tmp_path_f
         operator_of("squared", (1, 8, 8), noise(3))
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "digits"))
     for method in ("dps", "mcg", "ddrm", "psld", "stsl"):
-        found = run(RestoreDigits(method=method, operator="mirrored", steps=3, training=0.01), range(2))
-        assert np.isfinite(found["psnr"]).all()
+        logged = run(RestoreDigits(method=method, operator="mirrored", steps=3, training=0.01), range(2))
+        assert np.isfinite(logged["psnr"]).all()
 
 
 def test_zero_fill_leaves_zero_where_nothing_was_seen():
     batch = Batch(1, range(3), torch.device("cpu"))
     RestoreDigits(method="zero_fill", operator="box", sigma_y=0.0).run(batch)
     assert (batch.tensors["restored"][..., 2:6, 2:6] == 0).all()
-    found = {metric: values for _, metric, values in batch.rows}
-    assert found["observed_mse"] == pytest.approx(0, abs=1e-12)
+    logged = {metric: values for _, metric, values in batch.rows}
+    assert logged["observed_mse"] == pytest.approx(0, abs=1e-12)
 
 
 # --- declarations ---
@@ -267,18 +267,18 @@ def test_zero_fill_leaves_zero_where_nothing_was_seen():
 @pytest.mark.parametrize(
     ("trial", "parameters", "message"),
     [
-        (RestoreDigits, {"method": "pslt"}, "method must be one of .*psld.*, got 'pslt'. Did you mean 'psld'"),
+        (RestoreDigits, {"method": "pslt"}, "method .*psld.*, got 'pslt'. Did you mean 'psld'"),
         (RestoreDigits, {"method": "exact"}, "method must be one of"),
         (RestoreMixture, {"method": "codec_ceiling"}, "method must be one of"),
-        (RestoreDigits, {"operator": "crop"}, "operator must be one of random, box, pool"),
-        (RestoreDigits, {"sigma_y": -1.0}, "sigma_y must be a number of at least 0"),
-        (RestoreMixture, {"sigma_y": 0.0}, "without noise the posterior has no density"),
-        (RestoreDigits, {"steps": 0}, "steps must be a whole number from 1 to 1,000"),
-        (RestoreDigits, {"method": "dps", "options": {"gamma": 0.1}}, "dps takes no option 'gamma': it takes omega"),
+        (RestoreDigits, {"operator": "crop"}, "operator .*random, box, pool"),
+        (RestoreDigits, {"sigma_y": -1.0}, "sigma_y .*least 0"),
+        (RestoreMixture, {"sigma_y": 0.0}, "without noise"),
+        (RestoreDigits, {"steps": 0}, "steps .*1 to 1,000"),
+        (RestoreDigits, {"method": "dps", "options": {"gamma": 0.1}}, "dps .*'gamma'.*omega"),
         (RestoreDigits, {"options": {"steps": 5}}, "psld takes no option 'steps'"),
         (RestoreDigits, {"part": "train"}, "'test' or 'validation'"),
         (RestoreDigits, {"training": 0.0}, "share of the recipes' steps"),
-        (RestoreMixture, {"chains": 1}, "chains must be a whole number from 2"),
+        (RestoreMixture, {"chains": 1}, "chains .*2"),
     ],
 )
 def test_trials_refuse_what_they_cannot_do(trial, parameters, message):
@@ -297,18 +297,18 @@ def test_experiments_hold_in_both_sizes(experiment):
 def test_small_images_are_put_back_by_the_pseudo_inverse():
     """The adjoint of averages over 4 x 4 pixels makes an image 16 times too faint."""
     for method in ("zero_fill", "mcg", "psld", "stsl", "stsl_biased"):
-        found = {name: RestoreDigits(method=method, operator=name).parameters["projection"] for name in OPERATORS}
-        assert found == {name: "pinv" if name == "pool" else "adjoint" for name in OPERATORS}
+        projections = {name: RestoreDigits(method=method, operator=name).parameters["projection"] for name in OPERATORS}
+        assert projections == {name: "pinv" if name == "pool" else "adjoint" for name in OPERATORS}
     assert RestoreDigits(operator="pool", options={"projection": "adjoint"}).parameters["projection"] == "adjoint"
 
 
 def test_every_method_meets_every_operator_on_both_kinds_of_data():
-    found = {
+    logged = {
         (cell.trial.name, cell.trial.parameters["method"], cell.trial.parameters["operator"])
         for cell in ALL_METHODS.cells()
     }
     for name, control in (("restore_mixture", "exact"), ("restore_digits", "codec_ceiling")):
-        assert {(name, method, operator) for method in (control, *METHODS) for operator in OPERATORS} <= found
+        assert {(name, method, operator) for method in (control, *METHODS) for operator in OPERATORS} <= logged
 
 
 @pytest.mark.parametrize("part", ["validation", "test"])

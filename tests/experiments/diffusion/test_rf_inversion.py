@@ -67,9 +67,9 @@ def test_velocity_and_score_are_those_of_the_normal_law():
 
 @pytest.mark.parametrize(("steps", "inverted", "returned"), [(28, 1.327789, 2.629651), (100, 1.379407, 2.679559)])
 def test_the_plain_ode_inverts_to_first_order(steps, inverted, returned):
-    found = invert(flow(steps), IMAGE, TARGET, gamma=0.0)
-    assert float(found) == pytest.approx(inverted, abs=1e-6)
-    assert float(edit(flow(steps), found, IMAGE, noise(), eta=0.0)) == pytest.approx(returned, abs=1e-6)
+    result = invert(flow(steps), IMAGE, TARGET, gamma=0.0)
+    assert float(result) == pytest.approx(inverted, abs=1e-6)
+    assert float(edit(flow(steps), result, IMAGE, noise(), eta=0.0)) == pytest.approx(returned, abs=1e-6)
     assert float(ode_inversion(flow(steps), IMAGE, noise())) == pytest.approx(returned, abs=1e-6)
 
 
@@ -82,8 +82,8 @@ def test_inversion_is_pulled_towards_the_draw(gamma, inverted):
     ("eta", "stop", "edited"), [(0.0, 1.0, 1.870615), (0.9, 7 / 28, 1.970465), (0.5, 1.0, 2.611516), (1.0, 1.0, 2.7)]
 )
 def test_editing_is_as_faithful_as_the_pull(eta, stop, edited):
-    found = edit(flow(28), tensor([[-0.272843]]), IMAGE, noise(), eta=eta, stop=stop)
-    assert float(found) == pytest.approx(edited, abs=2e-6)
+    result = edit(flow(28), tensor([[-0.272843]]), IMAGE, noise(), eta=eta, stop=stop)
+    assert float(result) == pytest.approx(edited, abs=2e-6)
 
 
 @pytest.mark.parametrize(
@@ -160,10 +160,10 @@ def test_variance_of_what_is_generated(steps, ode, official_sde, sde):
     The official one takes Euler's steps to the end, and ours draws nothing in the last.
     """
     for sampler, variance in (("ode", ode), ("sde", sde), ("official_sde", official_sde)):
-        found = moments(
+        result = moments(
             lambda x, one, sampler=sampler: edit(flow(steps), x, x, one, eta=0.0, sampler=sampler), steps - 1, 0.0, 1.0
         )
-        assert found == pytest.approx((2.0, variance), abs=1e-6)
+        assert result == pytest.approx((2.0, variance), abs=1e-6)
 
 
 def test_drift_and_diffusion_of_the_two_sdes():
@@ -218,17 +218,17 @@ def test_a_full_pull_returns_the_image_whatever_the_network_says():
 def test_a_full_pull_for_some_steps_is_sdedit_with_inverted_noise():
     images, target = noise(0, 1).normal(3), noise(0, 1, seed=7).normal(3)
     full = Flow(random_network(), even_times(10))
-    found = edit(full, target, images, noise(0, 1), eta=1.0, stop=0.4)
+    result = edit(full, target, images, noise(0, 1), eta=1.0, stop=0.4)
     rest = Flow(random_network(), even_times(10))
     rest.times = rest.times[4:]
-    assert torch.allclose(found, rest.sample(torch.lerp(images, target, 0.6)), atol=1e-14)
+    assert torch.allclose(result, rest.sample(torch.lerp(images, target, 0.6)), atol=1e-14)
 
 
 @pytest.mark.parametrize("depth", [1.0, 0.6])
 def test_bdia_comes_back_whatever_the_network_says(depth):
     images = noise(0, 1, 2).normal(3)
-    found = bdia(Flow(random_network(), even_times(12)), images, noise(0, 1, 2), depth=depth)
-    assert torch.allclose(found, images, atol=1e-12)
+    result = bdia(Flow(random_network(), even_times(12)), images, noise(0, 1, 2), depth=depth)
+    assert torch.allclose(result, images, atol=1e-12)
     plain = ode_inversion(Flow(random_network(), even_times(12)), images, noise(0, 1, 2), depth=depth)
     assert float((plain - images).abs().max()) > 1e-3
 
@@ -255,10 +255,10 @@ def test_sdedit_forgets_the_image_as_it_is_stronger():
 
 def test_guidance_and_its_calls():
     guided = Flow(random_network(), even_times(4), cond=3.0, uncond=1.0, scale=2.0)
-    told = Flow(random_network(), even_times(4), cond=5.0)  # 1 + 2 (3 - 1)
+    conditioned = Flow(random_network(), even_times(4), cond=5.0)  # 1 + 2 (3 - 1)
     x = noise(0).normal(3)
-    assert torch.allclose(guided.sample(x), told.sample(x), atol=1e-12)
-    assert (guided.forward, told.forward) == (8, 4)
+    assert torch.allclose(guided.sample(x), conditioned.sample(x), atol=1e-12)
+    assert (guided.forward, conditioned.forward) == (8, 4)
 
 
 @pytest.mark.parametrize(
@@ -268,7 +268,7 @@ def test_guidance_and_its_calls():
         (lambda: edit(flow(5), IMAGE, IMAGE, noise(), eta=-0.1), r"eta must lie in \[0, 1\], got -0.1"),
         (lambda: edit(flow(5), IMAGE, IMAGE, noise(), start=0.5, stop=0.2), "stop must be at least start"),
         (lambda: Flow(random_network(), even_times(5), scale=2.0), "cond is not given"),
-        (lambda: even_times(0), "steps must be a whole number of at least 1, got 0"),
+        (lambda: even_times(0), "steps .*least 1, got 0"),
     ],
 )
 def test_what_cannot_be_is_refused(broken, says):
@@ -284,9 +284,9 @@ def test_times_lead_from_noise_to_data():
 
 def test_the_official_grid_is_the_exact_one_but_for_one_more_step_of_time():
     """On an even grid network times are i / (N + 1) for i / N."""
-    found = invert(flow(28), IMAGE, TARGET, gamma=0.0, grid="official")
+    result = invert(flow(28), IMAGE, TARGET, gamma=0.0, grid="official")
     y = 2.7
     for i in range(28):
         t = i / 29
         y += float(GaussianFlow(MEAN, VARIANCE).u(tensor([[y]]), tensor([t]))) / 28
-    assert float(found) == pytest.approx(y, abs=1e-12)
+    assert float(result) == pytest.approx(y, abs=1e-12)

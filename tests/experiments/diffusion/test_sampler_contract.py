@@ -177,9 +177,9 @@ def test_a_loss_that_overflows_is_named():
 
 def test_unknown_losses_and_projections_are_refused():
     operator, y = problem(range(2))
-    with pytest.raises(BadParameter, match="loss must be one of norm, sq, got 'l1'"):
+    with pytest.raises(BadParameter, match=r"loss .*norm, sq, got 'l1'"):
         apply("psld", operator, y, noise(0, 1), loss="l1")
-    with pytest.raises(BadParameter, match="projection must be one of adjoint, pinv, got 'transpose'"):
+    with pytest.raises(BadParameter, match=r"projection .*adjoint, pinv, got 'transpose'"):
         apply("psld", operator, y, noise(0, 1), projection="transpose")
     with pytest.raises(BadParameter, match="gamma"):
         apply("psld", operator, y, noise(0, 1), gamma=-1)

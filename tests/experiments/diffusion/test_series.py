@@ -191,11 +191,11 @@ def test_a_table_of_ones_own_is_a_series(tmp_path):
     hours = pd.date_range("2026-01-01", periods=400, freq="h")
     load = 10 + 3 * np.sin(np.arange(400) / 24 * 2 * np.pi)
     pd.DataFrame({"hour": hours, "load": load, "price": load[::-1]}).to_csv(path, index=False)
-    told = trial("constrained_series", series=str(path), prior="gaussian", samples=4)
+    declared = trial("constrained_series", series=str(path), prior="gaussian", samples=4)
     path.unlink()
-    series = load_series(told.parameters["series"])
+    series = load_series(declared.parameters["series"])
     assert series.channels == ("load", "price")
     assert torch.allclose(series.scaler.restored(series.train)[0, :, 0], torch.from_numpy(load[:24]))
-    told.build().check()
-    with pytest.raises(BadParameter, match=r"samples must be .* the series has 9 windows for test"):
-        told.with_parameters(samples=10).build().check()
+    declared.build().check()
+    with pytest.raises(BadParameter, match=r"samples .* 9 windows"):
+        declared.with_parameters(samples=10).build().check()

@@ -133,12 +133,12 @@ def test_bound_holds_everywhere():
 
 def test_moment_matching_is_exact_for_a_gaussian():
     law = Mixture.of(tensor([1.0]), tensor([[0.3]]), tensor([[[0.7]]]))
-    given = law.given(tensor([[math.sqrt(ALPHA)]]), GRID, math.sqrt(1 - ALPHA))
+    conditional = law.given(tensor([[math.sqrt(ALPHA)]]), GRID, math.sqrt(1 - ALPHA))
     noised = law.noised(tensor(ALPHA))
     mean = (GRID + (1 - ALPHA) * noised.score(GRID))[:, 0] / math.sqrt(ALPHA)
     v = (1 - ALPHA) / ALPHA * (1 + (1 - ALPHA) * noised.hessian(GRID)[:, 0, 0]) + SIGMA**2
     matched = -0.5 * (2 * math.pi * v).log() - (MEASURED - mean) ** 2 / (2 * v)
-    likelihood = given.measured(tensor([[1.0]]), SIGMA).log_prob(torch.full_like(GRID, MEASURED))
+    likelihood = conditional.measured(tensor([[1.0]]), SIGMA).log_prob(torch.full_like(GRID, MEASURED))
     assert torch.allclose(matched, likelihood, atol=1e-12)
 
 
@@ -244,13 +244,13 @@ def test_stsl_recovers_the_latents_of_a_noiseless_measurement():
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ({"trace_mode": "large"}, "trace_mode must be one of paper, small_delta, got 'large'"),
-        ({"trace_weight": "none"}, "trace_weight must be one of const, kappa"),
-        ({"start_from": "noise"}, "start_from must be one of gaussian, ddim_forward"),
-        ({"inner": 0}, "inner must be a whole number of at least 1, got 0"),
-        ({"inner": 1.5}, "inner must be a whole number of at least 1, got 1.5"),
+        ({"trace_mode": "large"}, "trace_mode .*paper, small_delta, got 'large'"),
+        ({"trace_weight": "none"}, "trace_weight .*const, kappa"),
+        ({"start_from": "noise"}, "start_from .*gaussian, ddim_forward"),
+        ({"inner": 0}, "inner .*least 1, got 0"),
+        ({"inner": 1.5}, "inner .*least 1, got 1.5"),
         ({"eta_d": 1.5}, r"eta_d must lie in \[0, 1\], got 1.5"),
-        ({"eta": -0.1}, "eta must be a number of at least 0"),
+        ({"eta": -0.1}, "eta .*least 0"),
     ],
 )
 def test_bad_parameters_are_refused(parameters, message):

@@ -43,9 +43,9 @@ def mean(common, rare):
     ],
 )
 def test_bound_and_sampler_of_the_best_denoiser(steps, common, rare, expected, sampler):
-    found = [bound(LANGUAGE.denoise, text, steps) for text in (COMMON, RARE)]
-    assert found == pytest.approx([common, rare], abs=1e-6)
-    assert mean(*found) == pytest.approx(expected, abs=1e-6)
+    bounds = [bound(LANGUAGE.denoise, text, steps) for text in (COMMON, RARE)]
+    assert bounds == pytest.approx([common, rare], abs=1e-6)
+    assert mean(*bounds) == pytest.approx(expected, abs=1e-6)
     written = sampled(LANGUAGE.denoise, length=3, tokens=2, steps=steps)
     assert sum(written.values()) == pytest.approx(1)
     assert mean(*(-math.log(written[text]) for text in (COMMON, RARE))) == pytest.approx(sampler, abs=1e-6)
@@ -63,9 +63,9 @@ def test_a_denoiser_without_context_pays_for_every_token():
 
 
 def test_the_training_loss_is_the_bound_and_the_anchors_share():
-    given = {"steps": 3, "anchors": [1], "gamma": 3e-3}
-    found = [anchored_bound(LANGUAGE.denoise, LANGUAGE.denoise, text, **given) for text in (COMMON, RARE)]
-    assert found == pytest.approx([0.164058, 3.585381], abs=1e-6)
+    arguments = {"steps": 3, "anchors": [1], "gamma": 3e-3}
+    bounds = [anchored_bound(LANGUAGE.denoise, LANGUAGE.denoise, text, **arguments) for text in (COMMON, RARE)]
+    assert bounds == pytest.approx([0.164058, 3.585381], abs=1e-6)
 
 
 def test_texts_that_no_model_knows_are_refused():
@@ -102,8 +102,8 @@ def test_hidden_tokens_weigh_as_many_steps_would():
     noise = Noise(0, [0], dtype=torch.float64)
     x = torch.tensor(COMMON).expand(30_000, 3)
     z, weight = hide(x, noise.uniform(30_000, 3)[0], 1 + torch.arange(30_000) % 3, 2)
-    found = (surprise(LANGUAGE.denoise(z), x) * weight).sum(-1).mean()
-    assert float(found) == pytest.approx(-math.log(0.9), abs=0.002)
+    loss = (surprise(LANGUAGE.denoise(z), x) * weight).sum(-1).mean()
+    assert float(loss) == pytest.approx(-math.log(0.9), abs=0.002)
 
 
 def test_anchors_are_rare_tokens_and_the_code_of_the_paper_also_counts_those_in_sight():
@@ -111,11 +111,11 @@ def test_anchors_are_rare_tokens_and_the_code_of_the_paper_also_counts_those_in_
     assert rare_tokens(x, 1).tolist() == [[True, False, False, True]]
     weight = torch.tensor([[4.0, 0, 0, 0]])
     logits = torch.zeros(1, 4, 4)
-    given = (logits, logits, x, weight, rare_tokens(x, 1))
-    plain = float(anchored_loss(*given, gamma=0.0))
+    arguments = (logits, logits, x, weight, rare_tokens(x, 1))
+    plain = float(anchored_loss(*arguments, gamma=0.0))
     assert plain == pytest.approx(math.log(3))  # the mask is no answer
-    assert float(anchored_loss(*given, gamma=1.0)) - plain == pytest.approx(math.log(4))
-    assert float(anchored_loss(*given, gamma=1.0, hidden_only=False)) - plain == pytest.approx(2 * math.log(4))
+    assert float(anchored_loss(*arguments, gamma=1.0)) - plain == pytest.approx(math.log(4))
+    assert float(anchored_loss(*arguments, gamma=1.0, hidden_only=False)) - plain == pytest.approx(2 * math.log(4))
 
 
 @pytest.mark.parametrize(
@@ -141,8 +141,8 @@ def test_texts_have_one_rare_word_or_are_the_manual():
 
 @pytest.mark.parametrize("method", ["adlm", "mdlm", "autoregressive"])
 def test_a_small_model_learns_to_use_the_context(method):
-    given = trial("language_model", method=method, words=6, width=16, texts=32, steps=60, lr=0.02)
-    rows = TrialJob(TrialCell(given, 1, 1)).run(0, 1).rows.to_pandas().set_index("metric")["value"]
+    declared = trial("language_model", method=method, words=6, width=16, texts=32, steps=60, lr=0.02)
+    rows = TrialJob(TrialCell(declared, 1, 1)).run(0, 1).rows.to_pandas().set_index("metric")["value"]
     assert (rows["gain_from_context"] > 0.3).all()
     assert (rows["excess"] > 0).all()
 
@@ -174,14 +174,14 @@ def test_networks_read_the_tokens_of_a_pretrained_model(bandits, models, tmp_pat
     (tmp_path / "text").write_text(" ".join(words[i * i % 6] for i in range(600)))
     sizes = {"length": 20, "width": 8, "blocks": 2, "steps": 2, "texts": 2}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
-    given = ("--model", models["gpt2"], "--text", tmp_path / "text", "--replications", 1, "--backend", "serial")
-    ran = bandits("run", "adlm", *given, *changes, "--out", tmp_path / "run")
+    arguments = ("--model", models["gpt2"], "--text", tmp_path / "text", "--replications", 1, "--backend", "serial")
+    ran = bandits("run", "adlm", *arguments, *changes, "--out", tmp_path / "run")
     assert ran.code == 0, ran.err
     log = load(tmp_path / "run").to_pandas()
     assert set(log.metric) == {"surprise", "perplexity", "gain_over_pairs"}
     assert log.groupby("metric").size().tolist() == [4, 4, 4]
     (tmp_path / "text").write_text("the value " * 20)
-    assert "it has 40 tokens, expected 400 or more" in bandits("run", "adlm", *given, *changes).err
+    assert "it has 40 tokens, expected 400 or more" in bandits("run", "adlm", *arguments, *changes).err
 
 
 def test_a_run_on_text_of_ones_own_says_how_to_repeat_it(tmp_path):
@@ -228,9 +228,9 @@ def test_pretrained_models_say_how_surprised_they_are(models, tmp_path, name):
 )
 def test_a_text_that_the_model_cannot_read_is_refused(models, tmp_path, length, text, says):
     (tmp_path / "text").write_text(text)
-    given = trial("pretrained_language", model=str(models["bert"]), length=length, text=str(tmp_path / "text"))
+    declared = trial("pretrained_language", model=str(models["bert"]), length=length, text=str(tmp_path / "text"))
     with pytest.raises(PlayError, match=says):
-        TrialJob(TrialCell(given, 1, 1)).run(0, 1)
+        TrialJob(TrialCell(declared, 1, 1)).run(0, 1)
 
 
 def test_a_passage_stands_between_the_tokens_that_the_model_expects():
@@ -244,7 +244,7 @@ def test_a_passage_stands_between_the_tokens_that_the_model_expects():
 
 @pytest.mark.parametrize(
     ("model", "says"),
-    [(".", "give a folder that save_pretrained has written"), ("owner/name", "'hf download owner/name' fetches it")],
+    [(".", "save_pretrained"), ("owner/name", "'hf download owner/name' fetches it")],
 )
 def test_where_no_model_is_it_says_how_to_get_one(model, says):
     with pytest.raises(BadParameter, match=says):

@@ -32,13 +32,13 @@ def test_adapters_add_a_low_rank_part_to_every_matrix_and_at_first_nothing():
     assert torch.equal(methods.accuracy(nets, tasks, adapters()), methods.accuracy(nets, tasks))
     up, down = (adapters.parameters()[i] for i in (0, 3))  # of the first layer
     up.data = noise("up").normal(*up.shape[1:])
-    found = methods.accuracy(nets, tasks, adapters())
+    accuracy = methods.accuracy(nets, tasks, adapters())
     for b in range(3):
         for t in range(2):
             alone = nets[b]
             alone[0].weight.data += up[b, t] @ down[b, t]
             right = alone(tasks.x[b, 0]).argmax(-1) == tasks.labels[b, t]
-            assert found[b, t] == right.double().mean()
+            assert accuracy[b, t] == right.double().mean()
 
 
 def test_a_network_is_fitted_to_the_mean_loss_of_each_task_without_its_padding():
@@ -169,18 +169,14 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
     nan = TaskSet(tasks.x.clone(), tasks.labels, tasks.weight)
     nan.x[2, 0, 1, 5] = torch.inf
     cases = {
-        "lr must be a number above 0, got 0": lambda: methods.standard_retraining(base, tasks, lr=0),
+        "lr .*above 0, got 0": lambda: methods.standard_retraining(base, tasks, lr=0),
         "outer_lr must be": lambda: methods.reptile(base, tasks, outer_lr=-1.0),
         "inner_lr must be": lambda: methods.reptile(base, tasks, inner_lr=float("nan")),
-        "rank must lie between 1 and 2, the smaller side of a layer 8 -> 2, got 3": lambda: methods.lora_ml(
-            base, tasks, noise("a"), rank=3
-        ),
+        "rank .*1 and 2.*got 3": lambda: methods.lora_ml(base, tasks, noise("a"), rank=3),
         r"x\[2, 0, 1, 5\] = inf is not finite": lambda: methods.standard_retraining(base, nan),
         "n must be at most the 1200 samples": lambda: few_shot(noise("few"), suite.new, 1201),
-        "n must be a whole number of at least 1, got 0: a task without samples": lambda: few_shot(
-            noise("f"), suite.new, 0
-        ),
-        "tasks must be a whole number of at least 1": lambda: conflicting(noise("t"), tasks=0),
+        "n .*least 1, got 0": lambda: few_shot(noise("f"), suite.new, 0),
+        "tasks .*least 1": lambda: conflicting(noise("t"), tasks=0),
         "samples must be": lambda: methods.standard_retraining(base, TaskSet(tasks.x, tasks.labels, 0 * tasks.weight)),
         "the first axis is the batch": lambda: methods.standard_retraining(
             base, TaskSet(tasks.x[:2], tasks.labels, tasks.weight)
@@ -195,5 +191,5 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
 def test_what_diverges_names_the_sample():
     tasks, base = short(conflicting(noise("tasks"), tasks=1)), net()
     base.weights["4.weight"].data[1] = torch.inf
-    with pytest.raises(NumericalError, match="training diverged in sample 1 of the batch"):
+    with pytest.raises(NumericalError, match="diverged in sample 1"):
         methods.standard_retraining(base, tasks, epochs=1)

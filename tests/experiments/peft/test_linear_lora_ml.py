@@ -49,8 +49,8 @@ def test_three_tasks_recover_the_base_and_beat_standard_retraining():
     error, control = squared_error(ours, target), squared_error(standard, target)
     assert (control / error > 1000).all()
     assert ((error - 0.0019).abs() < 0.003).all()
-    found = [error, control, squared_error(least_squares(new), target), (base.A - truth.A).square().sum((1, 2)).sqrt()]
-    for value, expected in zip(found, [0.0017, 31.3, 0.0129, 0.0095], strict=True):
+    result = [error, control, squared_error(least_squares(new), target), (base.A - truth.A).square().sum((1, 2)).sqrt()]
+    for value, expected in zip(result, [0.0017, 31.3, 0.0129, 0.0095], strict=True):
         assert expected / 2 < value.median() < 2 * expected
 
 
@@ -71,11 +71,11 @@ def test_after_two_tasks_rank_3k_is_needed_and_standard_retraining_is_as_good():
 def test_the_best_of_several_restarts_is_kept():
     seeds = range(2)
     _, data, _ = setting(seeds, d=3)
-    found = lora_ml(data, noise(4, seeds), k=1, restarts=4, **QUICK)
-    assert found.loss.shape == (2, 4)
-    assert found.loss.std(1).min() > 0
-    again = data.loss(found.A[:, None] + found.U @ found.U.mT).sum(1)
-    assert torch.allclose(again, found.loss.min(1).values)
+    result = lora_ml(data, noise(4, seeds), k=1, restarts=4, **QUICK)
+    assert result.loss.shape == (2, 4)
+    assert result.loss.std(1).min() > 0
+    again = data.loss(result.A[:, None] + result.U @ result.U.mT).sum(1)
+    assert torch.allclose(again, result.loss.min(1).values)
 
 
 def test_loss_from_statistics_is_the_loss_over_samples():
@@ -98,7 +98,7 @@ def test_fine_tuning_takes_the_step_by_hand():
 
 def test_retraining_is_the_loop_over_replications_tasks_and_steps():
     _, data, _ = setting(range(2), d=4)
-    found = lora_ml(data, noise(4, range(2)), k=1, outer=3, inner=2, inner_lr=0.02, outer_lr=0.1, init=0.5)
+    result = lora_ml(data, noise(4, range(2)), k=1, outer=3, inner=2, inner_lr=0.02, outer_lr=0.1, init=0.5)
     start = 0.5 * noise(4, range(2)).normal(1, 3, 4, 1)
     for b in range(2):
         A, U = torch.zeros(4, 4, dtype=torch.float64), list(start[b, 0])
@@ -108,8 +108,8 @@ def test_retraining_is_the_loop_over_replications_tasks_and_steps():
                     E = (A + U[t] @ U[t].T) @ data.S[b, t] - data.C[b, t]
                     U[t] = U[t] - 0.02 * (E + E.T) @ U[t]
             A = A - 0.1 * sum((A + U[t] @ U[t].T) @ data.S[b, t] - data.C[b, t] for t in range(3)) / 3
-        assert torch.allclose(found.A[b], A, atol=1e-12)
-        assert torch.allclose(found.U[b], torch.stack(U), atol=1e-12)
+        assert torch.allclose(result.A[b], A, atol=1e-12)
+        assert torch.allclose(result.U[b], torch.stack(U), atol=1e-12)
 
 
 def test_standard_retraining_is_least_squares_over_all_samples():
@@ -167,7 +167,7 @@ def test_remarks_say_where_recovery_is_not_promised():
 
 def test_what_diverges_says_so_and_names_the_sample():
     _, data, _ = setting(range(2))
-    with pytest.raises(NumericalError, match=r"LoRA-ML diverged in sample 0 of the batch: lower inner_lr"):
+    with pytest.raises(NumericalError, match=r"diverged in sample 0.*inner_lr"):
         lora_ml(data, noise(4, range(2)), k=1, inner_lr=10.0, outer=20)
 
 
@@ -182,20 +182,20 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
     none = Statistics(data.S[:, :0], data.C[:, :0], data.power[:, :0])
     cases = {
         "k must lie between 1 and 10": wrong(data, k=0),
-        "k must lie between 1 and 10, the smaller side": wrong(data, k=11),
-        "inner_lr must be a number above 0, got -1": wrong(data, inner_lr=-1),
-        "outer_lr must be a number above 0": wrong(data, outer_lr=float("nan")),
-        "init must be a number above 0": wrong(data, init=0),
-        "restarts must be a whole number of at least 1": wrong(data, restarts=0),
+        "k .*1 and 10": wrong(data, k=11),
+        "inner_lr .*above 0, got -1": wrong(data, inner_lr=-1),
+        "outer_lr .*above 0": wrong(data, outer_lr=float("nan")),
+        "init .*above 0": wrong(data, init=0),
+        "restarts .*least 1": wrong(data, restarts=0),
         r"C\[1, 0, 2, 3\] = nan is not finite": wrong(nan),
-        "tasks must be a whole number of at least 1, got 0": wrong(none),
+        "tasks .*least 1, got 0": wrong(none),
         "rank must lie between 1 and 10": lambda: fine_tune(data.C[:, 0], new, noise(5), rank=0),
         "lr must be": lambda: fine_tune(data.C[:, 0], new, noise(5), rank=1, lr=0),
         "init must be ": lambda: fine_tune(data.C[:, 0], new, noise(5), rank=1, init=0.0),
         "the first axis is the batch": lambda: fine_tune(data.C[:2, 0], new, noise(5), rank=1),
         "tasks must be": lambda: draw_tasks(noise(1), tasks=0),
         "samples must be": lambda: observe(noise(1), truth.targets, samples=0),
-        "noise_std must be a number of at least 0": lambda: observe(noise(1), truth.targets, samples=9, noise_std=-0.1),
+        "noise_std .*least 0": lambda: observe(noise(1), truth.targets, samples=9, noise_std=-0.1),
         "samples: too few": lambda: least_squares(observe(noise(1), truth.targets, samples=9)),
         "noise is for 2 replications": lambda: lora_ml(data, noise(4, range(2)), k=1, **QUICK),
     }

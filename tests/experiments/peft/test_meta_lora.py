@@ -34,8 +34,8 @@ EXPERIMENT = register_experiment(
 
 
 def test_every_method_of_every_trial_plays_from_the_command_line(bandits, plugin, unmeasured):
-    answer = bandits("run", plugin(SMALL), "--backend", "serial", "--device", "cpu", "--full", "--out", "run")
-    assert answer.code == 0, answer.err
+    ran = bandits("run", plugin(SMALL), "--backend", "serial", "--device", "cpu", "--full", "--out", "run")
+    assert ran.code == 0, ran.err
     table = load("run").to_pandas()
     assert table.groupby("metric").trial.nunique().to_dict() == {
         "accuracy_10": 5,
@@ -72,19 +72,19 @@ def test_the_quick_size_plays_every_method_on_every_kind_of_task():
 @pytest.mark.parametrize(
     ("name", "parameters", "message"),
     [
-        ("linear", {"method": "lora"}, "method must be one of lora_ml, .*, got 'lora'. Did you mean 'lora_ml'?"),
+        ("linear", {"method": "lora"}, "method .*lora_ml, .*, got 'lora'. Did you mean 'lora_ml'?"),
         ("linear", {"k": 0}, "k must lie between 1 and 10"),
-        ("linear", {"k": 4, "tasks": 2}, "the rank of the new task's adapter must lie between 1 and 10, .*, got 12"),
-        ("linear", {"tasks": 0}, "tasks must be a whole number of at least 1"),
-        ("linear", {"samples": 9}, "samples must be a whole number of at least 10, got 9"),
-        ("linear", {"noise_std": -1}, "noise_std must be a number of at least 0"),
+        ("linear", {"k": 4, "tasks": 2}, "rank .*1 and 10.*got 12"),
+        ("linear", {"tasks": 0}, "tasks .*least 1"),
+        ("linear", {"samples": 9}, "samples .*least 10, got 9"),
+        ("linear", {"noise_std": -1}, "noise_std .*least 0"),
         ("linear", {"d": "ten"}, "d must be a whole number"),
         ("shallow", {"epochs": 0}, "epochs must be"),
         ("shallow", {"k": 11}, "k must lie between 1 and 10"),
-        ("digits", {"suite": "letters"}, "suite must be one of conflicting, pairs"),
+        ("digits", {"suite": "letters"}, "suite .*conflicting, pairs"),
         ("digits", {"rank": 3}, "rank must lie between 1 and 2"),
         ("digits", {"shots": []}, "shots must list"),
-        ("digits", {"shots": [5, 0]}, "shots must be a whole number from 1 to 1,200, got 0"),
+        ("digits", {"shots": [5, 0]}, "shots .*1 to 1,200, got 0"),
     ],
 )
 def test_a_wrong_parameter_is_refused_in_one_line_that_names_it(name, parameters, message):

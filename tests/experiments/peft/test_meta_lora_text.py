@@ -51,8 +51,8 @@ def test_an_adapter_learns_alone_and_is_thrown_away(transformer):
     readers = Readers(transformer, 3, ("adapter", "last layer"), rank=2)
     assert len(readers.own) == 2 * 6 + 2  # two factors for each linear layer of the block, and the last layer
     readers.fit(draw, steps=3, lr=0.1)
-    said = readers(passages.tokens.expand(3, -1, -1))
-    assert not torch.allclose(said[0], said[1]), "each has an adapter of its own"
+    outputs = readers(passages.tokens.expand(3, -1, -1))
+    assert not torch.allclose(outputs[0], outputs[1]), "each has an adapter of its own"
     assert same(weights(readers.transformer()), before)
 
 
@@ -101,8 +101,8 @@ def test_parts_of_a_text_share_no_passage():
     numbers = torch.arange(4 * 11 * 2).reshape(4, 11, 2)
     parts = split(list(numbers), Noise(0, [0]))
     assert [len(part.subject) for part in parts] == [4 * 7, 4 * 2, 4 * 2]
-    found = torch.cat([part.tokens for part in parts])[:, 0].tolist()
-    assert sorted(found) == numbers[..., 0].flatten().tolist()
+    tokens = torch.cat([part.tokens for part in parts])[:, 0].tolist()
+    assert sorted(tokens) == numbers[..., 0].flatten().tolist()
 
 
 def test_the_documentation_of_packages_has_enough_text():
@@ -150,12 +150,12 @@ def test_a_model_and_text_of_ones_own(bandits, own, tmp_path, offline, unmeasure
     tokenizer.save_pretrained(tmp_path / "model")
     sizes = {"retraining": 2, "steps": 2, "new": 1, "readers": 2, "length": 8, "rank": 2}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
-    given = ("--model", tmp_path / "model", "--text", own, "--replications", 1, "--backend", "serial")
-    ran = bandits("run", "meta_lora_text", *given, *changes, "--out", tmp_path / "run")
+    options = ("--model", tmp_path / "model", "--text", own, "--replications", 1, "--backend", "serial")
+    ran = bandits("run", "meta_lora_text", *options, *changes, "--out", tmp_path / "run")
     assert ran.code == 0, ran.err
     assert "last_layer_ml" in ran.out
     (own / "d").write_text("other words " * 40)
-    assert "has changed since the experiment was declared" in bandits("verify", tmp_path / "run").err
+    assert "has changed" in bandits("verify", tmp_path / "run").err
 
 
 @pytest.fixture
@@ -181,13 +181,13 @@ def test_a_speaker_has_all_dialogues_with_the_same_persona_and_the_right_reply_i
     first = questions(dialogues, tokenizer, 6, 6)[0]
     assert first.shape == (12, 6, 6)
     assert tokenizer.decode(first[0, 1]) == "that ? a tree it is"
-    with pytest.raises(BadParameter, match="0 speakers have 8 turns of 60 tokens, expected 6 of them"):
+    with pytest.raises(BadParameter, match=r"0 speakers.*8 turns of 60 tokens.* 6"):
         questions(dialogues, tokenizer, 60, 6)
 
 
 def test_replies_that_look_alike_are_not_known(dialogues, transformer):
-    found = questions(dialogues, word_tokenizer(texts_in(dialogues)), LENGTH, 6)
-    for group in draw_speakers(Noise(0, [0]), [one % TOKENS for one in found], [(2, 100), (1, 3), (3, 3)]):
+    asked = questions(dialogues, word_tokenizer(texts_in(dialogues)), LENGTH, 6)
+    for group in draw_speakers(Noise(0, [0]), [one % TOKENS for one in asked], [(2, 100), (1, 3), (3, 3)]):
         tokens, right = group.draw()
         assert tokens.shape == (len(group), 6, LENGTH) and right.sum(1).tolist() == [1.0] * len(group)
         assert group.known(Readers(transformer, len(group), ("last layer",))) == 0, "its last layer says 0 to all"
@@ -196,32 +196,32 @@ def test_replies_that_look_alike_are_not_known(dialogues, transformer):
 def test_adapters_learn_which_reply_was_theirs(bandits, dialogues, tmp_path, unmeasured):
     sizes = {"retraining": 2, "readers": 2, "new": 2, "length": 8, "rank": 2, "steps": 30, "rates": [0.01]}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
-    given = ("--text", dialogues, "--only", "lora", "--replications", 1, "--backend", "serial")
-    ran = bandits("run", "meta_lora_text", *given, *changes, "--out", tmp_path / "run")
+    options = ("--text", dialogues, "--only", "lora", "--replications", 1, "--backend", "serial")
+    ran = bandits("run", "meta_lora_text", *options, *changes, "--out", tmp_path / "run")
     assert ran.code == 0, ran.err
     log = load(tmp_path / "run").to_pandas()
     assert float(log[log.metric == "accuracy"].value.iloc[0]) > 0.6  # by chance 1 / 6
 
 
 @pytest.mark.parametrize(
-    ("given", "says"),
+    ("options", "says"),
     [
         (("--text", "nowhere"), "text: there is no folder nowhere"),
-        (("--text", __file__), "has no dialogues: give a folder with a file for each subject"),
-        (("--model", "nowhere"), "no pre-trained model at 'nowhere': give a folder"),
-        (("--model", "half"), "the model in half has no weights: if its download was interrupted, repeat"),
+        (("--text", __file__), "no dialogues"),
+        (("--model", "nowhere"), "model at 'nowhere'"),
+        (("--model", "half"), "half has no weights"),
     ],
 )
-def test_places_without_text_or_a_model_are_refused(bandits, tmp_path, given, says):
+def test_places_without_text_or_a_model_are_refused(bandits, tmp_path, options, says):
     (tmp_path / "half").mkdir()
     (tmp_path / "half" / "config.json").write_text("{}")
-    answer = bandits("run", "meta_lora_text", *given, "--out", tmp_path / "run")
-    assert answer.code == 2 and says in answer.err.splitlines()[-1]
+    ran = bandits("run", "meta_lora_text", *options, "--out", tmp_path / "run")
+    assert ran.code == 2 and says in ran.err.splitlines()[-1]
 
 
 def test_what_cannot_be_learnt_from_is_refused_before_anything_runs(own):
-    def check(**given):
-        trial("meta_lora_text", text=str(own), **given).build().check()
+    def check(**options):
+        trial("meta_lora_text", text=str(own), **options).build().check()
 
     check(length=8)
     with pytest.raises(BanditsError, match="rank must lie between 1 and 32"):

@@ -22,8 +22,8 @@ def asked(reference) -> Constraints:
     members = []
     for channel in range(2):
         x = reference[:, channel]
-        for extreme, place in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
-            members.append(place(SHAPE, extreme.indices, channel))
+        for extreme, position in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
+            members.append(position(SHAPE, extreme.indices, channel))
             members.append(sets.value_at(SHAPE, extreme.indices, extreme.values, channel))
         members.append(sets.mean(SHAPE, x.mean(1), channel))
         members.append(sets.mean_change(SHAPE, (x[:, -1] - x[:, 0]) / 11, channel))
@@ -34,16 +34,16 @@ def asked(reference) -> Constraints:
 def test_estimates_are_projected_as_in_the_released_code(released):
     constraints = asked(released.reference)
     for weight, expected in zip(released.projection_weights.tolist(), released.projected, strict=True):
-        found = constraints.penalised(released.estimate.mT, weight).mT
-        torch.testing.assert_close(found, expected, rtol=0, atol=2e-9)
+        ours = constraints.penalised(released.estimate.mT, weight).mT
+        torch.testing.assert_close(ours, expected, rtol=0, atol=2e-9)
 
 
 @pytest.mark.parametrize("name", GAMMAS)
 def test_weights_are_those_of_the_released_code(released, name):
     own = Schedule(tuple(released.alphas.tolist()))
     for schedule, prefix in ((own, "weights"), (linear(200, 1e-4, 0.1), "published_weights")):
-        found = gamma_weights(GAMMAS[name], schedule, schedule.steps(len(schedule)), exact=False)
-        torch.testing.assert_close(torch.tensor(found, dtype=torch.float64), getattr(released, f"{prefix}_{name}"))
+        ours = gamma_weights(GAMMAS[name], schedule, schedule.steps(len(schedule)), exact=False)
+        torch.testing.assert_close(torch.tensor(ours, dtype=torch.float64), getattr(released, f"{prefix}_{name}"))
 
 
 def test_series_are_those_of_the_released_code(released):
@@ -56,5 +56,5 @@ def test_series_are_those_of_the_released_code(released):
             return law.eps(z.flatten(1), t).reshape(z.shape)
 
     noise = Drawn(released.start.mT, *released.noise.mT)
-    found = cps(OfSeries(), asked(released.reference), noise, schedule, steps=20, exact=False).x.mT
-    torch.testing.assert_close(found, released.end, rtol=0, atol=1e-7)
+    ours = cps(OfSeries(), asked(released.reference), noise, schedule, steps=20, exact=False).x.mT
+    torch.testing.assert_close(ours, released.end, rtol=0, atol=1e-7)

@@ -22,8 +22,8 @@ def asked(reference) -> Constraints:
     members = []
     for channel in range(2):
         x = reference[:, channel]
-        for extreme, place in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
-            members += [place(SHAPE, extreme.indices, channel)] * 2
+        for extreme, position in ((x.max(1), sets.argmax_at), (x.min(1), sets.argmin_at)):
+            members += [position(SHAPE, extreme.indices, channel)] * 2
             members.append(sets.value_at(SHAPE, extreme.indices, extreme.values, channel))
         members.append(sets.mean(SHAPE, x.mean(1), channel))
         members.append(sets.mean_change(SHAPE, (x[:, -1] - x[:, 0]) / 11, channel))
@@ -45,15 +45,15 @@ def test_guidance_is_that_of_the_released_code_with_its_sign(released, name, par
     schedule = (Begun if part == "first" else Schedule)(alphas)
     rho = -float(r.difftime_weights[["published", "stronger", "free", "off"].index(name)])
     how = {"steps": 20, "rho": rho, "known": name in ("published", "stronger")}
-    found = diff_time(OfSeries(), asked(r.reference), Drawn(r.start.mT), schedule, **how).x.mT
-    torch.testing.assert_close(found, getattr(r, f"difftime_{name}_{part}"), rtol=0, atol=1e-6)
+    ours = diff_time(OfSeries(), asked(r.reference), Drawn(r.start.mT), schedule, **how).x.mT
+    torch.testing.assert_close(ours, getattr(r, f"difftime_{name}_{part}"), rtol=0, atol=1e-6)
 
 
 @pytest.mark.parametrize(("name", "away"), [("cop", True), ("cop_ft", False)])
 def test_what_cop_minimises_is_that_of_the_released_code(released, name, away):
     x = released.cop_series.clone().requires_grad_()
     liked = (released.cop_discriminator * x).flatten(1).sum(1) + released.cop_offset
-    found = objective(x, released.cop_seed, liked, float(released.cop_weight), away)
-    torch.testing.assert_close(found.detach(), getattr(released, f"{name}_objective"))
-    (gradient,) = torch.autograd.grad(found.sum(), x)
+    ours = objective(x, released.cop_seed, liked, float(released.cop_weight), away)
+    torch.testing.assert_close(ours.detach(), getattr(released, f"{name}_objective"))
+    (gradient,) = torch.autograd.grad(ours.sum(), x)
     torch.testing.assert_close(gradient, getattr(released, f"{name}_gradient"))

@@ -42,9 +42,9 @@ def test_images_are_those_of_the_released_code(released, task, omega, clip, part
 
     noise = Drawn(*released.noise[:, None])
     how = {"omega": omega, "eta_d": 1.0, "steps": 25, "init": released.start, "clip": clip}
-    found = dps(OnImages(), *measured(task, released), noise, schedule, **how)
+    ours = dps(OnImages(), *measured(task, released), noise, schedule, **how)
     expected = getattr(released, f"{task}_{part}" + ("" if clip else "_unclipped"))
-    torch.testing.assert_close(found.x, expected, rtol=0, atol=1e-11)
+    torch.testing.assert_close(ours.x, expected, rtol=0, atol=1e-11)
 
 
 def test_published_weights_are_those_of_the_released_settings(released):

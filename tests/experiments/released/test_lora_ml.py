@@ -18,9 +18,9 @@ def test_a_base_is_retrained_from_adapters_that_are_not_symmetric(released):
     start = ShallowNet(r.A[None], r.shallow_c)
     data = Samples(r.shallow_x[None], r.shallow_y[None])
     drawn = Drawn(r.shallow_C.mT[None])  # B starts at 0
-    found = retrain(start, data, drawn, k=1, epochs=20, lr=float(r.shallow_lr), init=1.0, symmetric=False)
-    torch.testing.assert_close(found.A[0], r.shallow_run_A, rtol=0, atol=1e-12)
-    torch.testing.assert_close(found.c, r.shallow_run_c, rtol=0, atol=1e-12)
+    ours = retrain(start, data, drawn, k=1, epochs=20, lr=float(r.shallow_lr), init=1.0, symmetric=False)
+    torch.testing.assert_close(ours.A[0], r.shallow_run_A, rtol=0, atol=1e-12)
+    torch.testing.assert_close(ours.c, r.shallow_run_c, rtol=0, atol=1e-12)
 
 
 @pytest.mark.parametrize(("outer", "name"), [(1, "first"), (20, "twenty")])
@@ -30,6 +30,6 @@ def test_a_linear_base_is_retrained_as_in_the_released_code(released, outer, nam
     moments = r.X @ r.X.mT / samples, r.Y @ r.X.mT / samples, r.Y.square().sum(1).mean(-1)
     data = Statistics(*(one[None] for one in moments))
     rates = {"inner_lr": float(r.inner_lr), "outer_lr": float(r.outer_lr)}
-    found = lora_ml(data, Drawn(r.U[None, None]), k=1, outer=outer, init=1.0, **rates)
-    torch.testing.assert_close(found.A[0], getattr(r, f"linear_A_after_{name}"), rtol=0, atol=1e-12)
-    torch.testing.assert_close(found.U[0], getattr(r, f"linear_U_after_{name}"), rtol=0, atol=1e-12)
+    ours = lora_ml(data, Drawn(r.U[None, None]), k=1, outer=outer, init=1.0, **rates)
+    torch.testing.assert_close(ours.A[0], getattr(r, f"linear_A_after_{name}"), rtol=0, atol=1e-12)
+    torch.testing.assert_close(ours.U[0], getattr(r, f"linear_U_after_{name}"), rtol=0, atol=1e-12)

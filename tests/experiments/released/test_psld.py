@@ -58,5 +58,5 @@ def test_latents_are_those_of_the_released_code(released, task, noise, part, ste
     drawn = Drawn(*(one.reshape(1, *y.shape[1:]) for one in extra))
     how = {"omega": float(r.omega), "gamma": float(r.gamma), "projection": "pinv", "steps": steps, "init": r.start}
     how |= {"renoise_prediction": noise == "renoised", "sigma_y": float(r.sigma_y)}
-    found = psld(model, codec, operator, y, drawn, schedule, **how)
-    torch.testing.assert_close(found.z, getattr(r, f"{task}_{noise}_{part}"), rtol=0, atol=1e-11)
+    ours = psld(model, codec, operator, y, drawn, schedule, **how)
+    torch.testing.assert_close(ours.z, getattr(r, f"{task}_{noise}_{part}"), rtol=0, atol=1e-11)

@@ -23,8 +23,8 @@ def test_attention_is_aggregated_as_in_the_released_code(released, with_content)
 
     name = "content_style" if with_content else "style"
     content = r.content if with_content else None
-    found = aggregate(attend, own, r.text, r.style, content, r.pooled_text)
-    torch.testing.assert_close(found, getattr(r, f"{name}_output"), rtol=0, atol=1e-12)
+    ours = aggregate(attend, own, r.text, r.style, content, r.pooled_text)
+    torch.testing.assert_close(ours, getattr(r, f"{name}_output"), rtol=0, atol=1e-12)
     every = torch.cat([r.style, r.content], 1) if with_content else r.style
     at_once = together(attend, own, torch.cat([r.text, r.pooled_text], 1), every)
     torch.testing.assert_close(at_once, getattr(r, f"one_attention_{name}"), rtol=0, atol=1e-12)

@@ -17,25 +17,25 @@ FILE = "rf_inversion"
 @pytest.fixture
 def flow(released):
     empty = GaussianFlow(released.empty_mean, released.empty_variance)
-    told = GaussianFlow(released.told_mean, released.told_variance)
+    conditioned = GaussianFlow(released.told_mean, released.told_variance)
 
     class Prompted:
         def u(self, y, t, cond):
-            return (told if cond else empty).u(y, t)
+            return (conditioned if cond else empty).u(y, t)
 
     return Flow(Prompted(), released.grid.tolist(), cond="a prompt")
 
 
 def test_an_image_is_inverted_as_in_the_released_code(released, flow):
-    found = invert(flow, released.image, released.target_noise, gamma=float(released.gamma), grid="official")
-    torch.testing.assert_close(found, released.inverted, rtol=0, atol=1e-7)  # the library's times are float32
+    ours = invert(flow, released.image, released.target_noise, gamma=float(released.gamma), grid="official")
+    torch.testing.assert_close(ours, released.inverted, rtol=0, atol=1e-7)  # the library's times are float32
 
 
 @pytest.mark.parametrize(("name", "decay"), [("edited", 0.0), ("decayed", 1.0)])
 def test_an_image_is_edited_as_in_the_released_code(released, flow, name, decay):
     how = {"eta": float(released.eta), "start": float(released.start), "stop": float(released.stop), "decay": decay}
-    found = edit(flow, released.inverted, released.image, Drawn(), **how)
-    torch.testing.assert_close(found, getattr(released, name), rtol=0, atol=1e-7)
+    ours = edit(flow, released.inverted, released.image, Drawn(), **how)
+    torch.testing.assert_close(ours, getattr(released, name), rtol=0, atol=1e-7)
 
 
 def test_photographs_are_inverted_on_the_released_grid_by_default():

@@ -47,5 +47,5 @@ def test_weights_and_gradients_are_those_of_the_released_code(released, request_
 
 def test_the_projection_is_that_of_the_released_code(released, request_):
     gradients = output_gradients(request_, request_.kept[0])
-    found = simplify(request_.theta().detach(), gradients, float(released.g))[0]
-    torch.testing.assert_close(found, released.projected_weights, rtol=0, atol=1e-11)
+    ours = simplify(request_.theta().detach(), gradients, float(released.g))[0]
+    torch.testing.assert_close(ours, released.projected_weights, rtol=0, atol=1e-11)

@@ -57,14 +57,14 @@ def test_the_loss_cannot_tell_whether_clusters_are_kept_but_punishes_cut_augment
 
 
 @pytest.mark.parametrize(
-    ("changes", "sets", "found"),
+    ("changes", "sets", "output"),
     [(1, PAIRS, 2), (2, PAIRS, 4), (3, PAIRS, 6), (7, PAIRS, 6), (7, CHAINED, 2)],
 )
-def test_simple_functions_or_chained_augmentations_keep_clusters(changes, sets, found):
+def test_simple_functions_or_chained_augmentations_keep_clusters(changes, sets, output):
     """Of all 256 functions six minimise the loss, and two of them keep the clusters, unless augmentations overlap."""
     best = minimisers(step_functions(8, changes), sets)
     kept = [f for f in best if abs(f[:4].sum()) == abs(f[4:].sum()) == 4]
-    assert (len(best), len(kept)) == (found, 2)
+    assert (len(best), len(kept)) == (output, 2)
 
 
 def test_the_loss_of_a_batch_is_a_slow_loop():
@@ -119,10 +119,10 @@ def test_the_loss_of_clip_is_infonce_in_both_directions():
         with torch.no_grad():
             if beta is not None:
                 model.logit_scale.fill_(math.log(beta))
-            found = model(input_ids=tokens[order], pixel_values=images[order], return_loss=True)
-            x, z, scale = found.text_embeds, found.image_embeds, float(model.logit_scale.exp())
-        assert float(found.loss) == pytest.approx(float(info_nce(x, z, scale) + info_nce(z, x, scale)) / 2, rel=1e-5)
-        return float(found.loss)
+            output = model(input_ids=tokens[order], pixel_values=images[order], return_loss=True)
+            x, z, scale = output.text_embeds, output.image_embeds, float(model.logit_scale.exp())
+        assert float(output.loss) == pytest.approx(float(info_nce(x, z, scale) + info_nce(z, x, scale)) / 2, rel=1e-5)
+        return float(output.loss)
 
     assert loss([0, 1, 2, 3]) == pytest.approx(loss([2, 0, 3, 1]), rel=1e-5)
     assert loss([0, 1, 2, 3], beta=1e-9) == pytest.approx(math.log(4), rel=1e-5)

@@ -83,15 +83,15 @@ def accuracy(name, **parameters):
 @pytest.mark.parametrize(("tasks", "shown"), [(1, 1), (2, 2), (20, 3)])
 def test_each_task_shows_a_direction_until_all_are_known(tasks, shown):
     """Two tasks that are nearly alike show one, as they do in a replication here."""
-    found = logged("multitask_directions", "directions", dimension=10, tasks=tasks, samples=300)
-    assert found.max() == shown
-    assert found.median() == shown
+    directions = logged("multitask_directions", "directions", dimension=10, tasks=tasks, samples=300)
+    assert directions.max() == shown
+    assert directions.median() == shown
 
 
 def test_features_of_many_tasks_serve_a_new_one_like_the_hidden_coordinates():
     small = {"dimension": 30, "tasks": 30}
-    found = {m: accuracy("multitask_directions", method=m, **small) for m in ("multitask", "random", "oracle")}
-    assert found["multitask"] > max(found["oracle"] - 0.05, found["random"] + 0.25)
+    by_method = {m: accuracy("multitask_directions", method=m, **small) for m in ("multitask", "random", "oracle")}
+    assert by_method["multitask"] > max(by_method["oracle"] - 0.05, by_method["random"] + 0.25)
 
 
 def test_on_images_they_serve_a_new_task_on_the_same_digits():

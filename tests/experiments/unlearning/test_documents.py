@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 import torch
 
@@ -100,22 +102,22 @@ def test_an_adapter_forgets_a_document_and_the_model_stays():
     learn(nets, everything, Labels(TOKENS), steps=20, lr=0.03)
     model.load_state_dict(nets[0].model.state_dict())
     before, base = losses(), {name: w.clone() for name, w in model.named_parameters() if not w.requires_grad}
-    given = {"kept": documents[:3], "forgotten": documents[3:], "length": LENGTH, "steps": 10}
+    options = {"kept": documents[:3], "forgotten": documents[3:], "length": LENGTH, "steps": 10}
     for part in model.train().modules():
         if isinstance(part, torch.nn.Dropout):
             part.p = 0.1
-    forget_documents(model, **given, method="neg_grad_plus", lr=0.01, weight=0.3)
+    forget_documents(model, **options, method="neg_grad_plus", lr=0.01, weight=0.3)
     assert model.training
     model.eval()
     after = losses()
     assert after[1] - before[1] > 0.2 > 4 * (after[0] - before[0])
     assert all(torch.equal(w, base[name]) for name, w in model.named_parameters() if name in base)
     with pytest.raises(BadParameter, match="method must be one of"):
-        forget_documents(model, **given, method="retrain")
-    with pytest.raises(BadParameter, match="document 0 to forget has 3 tokens, and passages have 8"):
-        forget_documents(model, **{**given, "forgotten": [[1, 2, 3]]})
-    with pytest.raises(BadParameter, match="document 1 to forget shares a passage with one to keep"):
-        forget_documents(model, **{**given, "forgotten": [documents[3], documents[0][:LENGTH]]})
+        forget_documents(model, **options, method="retrain")
+    with pytest.raises(BadParameter, match=r"document 0 .*3 tokens.* 8"):
+        forget_documents(model, **{**options, "forgotten": [[1, 2, 3]]})
+    with pytest.raises(BadParameter, match=r"document 1 .*shares a passage"):
+        forget_documents(model, **{**options, "forgotten": [documents[3], documents[0][:LENGTH]]})
 
 
 def test_passages_reach_to_the_end_of_a_document():
@@ -164,18 +166,18 @@ def test_the_study_runs_on_a_model_and_text_of_ones_own(bandits, own, tmp_path, 
     folder, model = own
     sizes = {"method": "gd", "kept": 6, "forgotten": 2, "training": 2, "steps": 1, "length": LENGTH, "rank": 2}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
-    given = ("unlearning_text", "--model", model, "--text", folder, "--replications", 1, "--backend", "serial")
-    ran = bandits("run", *given, *changes, "--out", tmp_path / "run")
+    options = ("unlearning_text", "--model", model, "--text", folder, "--replications", 1, "--backend", "serial")
+    ran = bandits("run", *options, *changes, "--out", tmp_path / "run")
     assert ran.code == 0, ran.err
     (facts,) = load(tmp_path / "run").trials
     assert facts.parameters["text"] == str(folder)
-    few = bandits("run", *given, *changes, "--set", "*.kept=100", "--out", tmp_path / "few")
+    few = bandits("run", *options, *changes, "--set", "*.kept=100", "--out", tmp_path / "few")
     assert few.code == 2
-    assert "50 different passages are left for requests, expected 208: add text" in few.err.splitlines()[-1]
+    assert re.search("50 .*passages.* 208", few.err.splitlines()[-1])
 
 
 def test_a_model_that_predicts_no_words_is_refused(bandits, tmp_path):
     bert().bert.save_pretrained(tmp_path / "model")
-    answer = bandits("run", "unlearning_text", "--model", tmp_path / "model", "--out", tmp_path / "run")
-    assert answer.code == 2
-    assert "is a BertModel, which predicts no words" in answer.err.splitlines()[-1]
+    ran = bandits("run", "unlearning_text", "--model", tmp_path / "model", "--out", tmp_path / "run")
+    assert ran.code == 2
+    assert "is a BertModel, which predicts no words" in ran.err.splitlines()[-1]

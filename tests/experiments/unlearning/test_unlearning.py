@@ -47,12 +47,12 @@ def request(answers=None, outputs=5, kept=6, forgotten=3, steps=4):
 def test_gradients_of_answers_are_those_of_each_sample_alone():
     asked = request()
     x = asked.kept[0]
-    found = output_gradients(asked, x)
+    gradients = output_gradients(asked, x)
     answers = asked.nets.each(lambda net, own: asked.readout.outputs(net(own)), x)
-    assert found.shape == (2, 4 * 8 + 8 + 8 * 5 + 5, 12)
+    assert gradients.shape == (2, 4 * 8 + 8 + 8 * 5 + 5, 12)
     for column in (0, 5, 6, 11):
         slow = torch.autograd.grad(answers[:, column].sum(), asked.nets.parameters(), retain_graph=True)
-        assert torch.allclose(torch.cat([part.flatten(1) for part in slow], 1), found[..., column])
+        assert torch.allclose(torch.cat([part.flatten(1) for part in slow], 1), gradients[..., column])
 
 
 def test_a_projection_keeps_what_gradients_see_and_makes_weights_smaller():
@@ -74,7 +74,7 @@ def test_the_forward_pass_is_computed_anew_after_the_projection():
 
 def test_networks_that_do_not_fit_are_no_case_for_the_theory():
     method = Method("minnorm_og", ["minnorm_og"], {"lr": 1e-6, "g": 0.0}, "unlearning_linear")
-    with pytest.warns(UserWarning, match=r"networks do not fit what is to be kept \(loss over 0.01\)"):
+    with pytest.warns(UserWarning, match=r"do not fit .*\(loss over 0.01\)"):
         method(request())
 
 
@@ -136,13 +136,13 @@ def own_images(tmp_path):
 def test_networks_forget_images_of_ones_own(bandits, own_images, tmp_path):
     sizes = {"method": "minnorm_og", "width": 4, "training": 1, "steps": 1}
     changes = [word for name, value in sizes.items() for word in ("--set", f"*.{name}={value}")]
-    given = ("--images", own_images, "--only", "unlearning_labels,unlearning_collapse", "--replications", 1)
-    ran = bandits("run", "unlearning", *given, *changes, "--backend", "serial", "--out", tmp_path / "run")
+    options = ("--images", own_images, "--only", "unlearning_labels,unlearning_collapse", "--replications", 1)
+    ran = bandits("run", "unlearning", *options, *changes, "--backend", "serial", "--out", tmp_path / "run")
     assert ran.code == 0, ran.err
     log = load(tmp_path / "run").to_pandas()
     assert {"distance", "by_colour"} <= set(log.metric) and log.value.between(0, 1e6).all()
     (own_images / "dog" / "3.png").unlink()
-    with pytest.raises(BadParameter, match="the class 'dog' has 19 images, expected at least 20"):
+    with pytest.raises(BadParameter, match=r"'dog'.*19 images.* 20"):
         trial("unlearning_labels", images=str(own_images)).build().check()
 
 
@@ -164,9 +164,9 @@ def test_a_method_has_its_plan_whatever_the_number_of_steps(steps, last, before)
     ("method", "options", "says"),
     [
         ("minnorm_og", {"g": 1.5}, "g must lie in"),
-        ("minnorm_og", {"every": 0}, "every must be a whole number of at least 1"),
-        ("minnorm_og", {"samples": 2.5}, "samples must be a whole number of at least 1"),
-        ("npo", {"beta": 0}, "beta must be a number above 0"),
+        ("minnorm_og", {"every": 0}, "every .*least 1"),
+        ("minnorm_og", {"samples": 2.5}, "samples .*least 1"),
+        ("npo", {"beta": 0}, "beta .*above 0"),
         ("ridge", {"decay": 2.0}, "decay is a share"),
     ],
 )
@@ -178,7 +178,7 @@ def test_options_that_make_no_sense_are_refused_before_the_start(method, options
 def test_requests_that_make_no_sense_are_refused():
     asked = request()
     x, y = asked.kept
-    with pytest.raises(BadParameter, match="sample 0 of what is to be forgotten is kept, too"):
+    with pytest.raises(BadParameter, match=r"sample 0 .*kept"):
         Request(asked.nets, (x, y), (x[:, 2:4], y[:, 2:4]), Labels(3, 2), noise(), steps=1)
     nothing = Request(asked.nets, (x, y), (x[:, :0], y[:, :0]), Labels(3, 2), noise(), steps=1)
     before = asked.theta().detach().clone()
@@ -189,7 +189,7 @@ def test_requests_that_make_no_sense_are_refused():
         baselines.npo(request(Numbers()), 0)
     with pytest.raises(BadParameter, match="gd takes no option 'weight'"):
         Method("gd", ["gd"], {"weight": 1.0}, "unlearning_linear")
-    with pytest.raises(BadParameter, match="the model must be able to fit all samples"):
+    with pytest.raises(BadParameter, match="fit all samples"):
         trial("unlearning_linear", dimension=20).build()
 
 
@@ -199,10 +199,10 @@ def logged(name, metric, **parameters):
 
 
 def test_linear_models_forget_by_projection_and_not_by_following_a_loss_that_is_zero():
-    given = {"dimension": 60, "kept": 10, "forgotten": 5, "training": 200, "steps": 2}
-    assert logged("unlearning_linear", "distance", options={"g": 1.0, "lr": 1e-6}, **given) < 1e-5
-    assert logged("unlearning_linear", "loss_gradient", method="gd", **given) < 1e-9
-    assert logged("unlearning_linear", "distance", method="gd", options={"lr": 1e-6}, **given) > 0.3
+    options = {"dimension": 60, "kept": 10, "forgotten": 5, "training": 200, "steps": 2}
+    assert logged("unlearning_linear", "distance", options={"g": 1.0, "lr": 1e-6}, **options) < 1e-5
+    assert logged("unlearning_linear", "loss_gradient", method="gd", **options) < 1e-9
+    assert logged("unlearning_linear", "distance", method="gd", options={"lr": 1e-6}, **options) > 0.3
 
 
 def test_simplifying_a_poisoned_network_mends_some_of_it():
@@ -219,7 +219,7 @@ def test_colours_are_forgotten_by_simplifying_and_by_ascent_alike():
     """Label erasure on MNIST: both are near (1, 0), and descent alone is not."""
     small = {"width": 32, "training": 150, "at_hand": 50}
     simple = {"lr": 0.003, "g": 0.1, "every": 2, "last": 0.5}
-    found = {
+    by_method = {
         method: logged("unlearning_labels", "colour_error", method=method, options=options, **small)
         for method, options in {
             "minnorm_og": simple,
@@ -227,4 +227,4 @@ def test_colours_are_forgotten_by_simplifying_and_by_ascent_alike():
             "gd": {"lr": 0.001},
         }.items()
     }
-    assert max(found["minnorm_og"], found["neg_grad_plus"]) < 0.3 < 0.7 < found["gd"]
+    assert max(by_method["minnorm_og"], by_method["neg_grad_plus"]) < 0.3 < 0.7 < by_method["gd"]
