@@ -126,11 +126,14 @@ def weigh_best(
         for k in range(n_arms):
             chance[k] += best[k]
             regret[k] += (anyone - best[k]) * (x - under[n, k])
+    total = 0.0  # nearly 1; what is missing would count as a best arm of mean 0
     for a in range(n_arms):
+        total += chance[a]
         for k in range(n_arms):
             mean_if_best[a, k] = mean_if_best[a, k] / chance[a] if chance[a] > 0.0 else mean[k]
-    total = chance.sum()  # nearly 1; what is missing would count as a best arm of mean 0
-    return regret / total, chance / total, mean_if_best
+    for k in range(n_arms):
+        regret[k], chance[k] = regret[k] / total, chance[k] / total
+    return regret, chance, mean_if_best
 
 
 @kernel
