@@ -10,7 +10,7 @@ from ..errors import BadParameter
 from ..tables.cells import numbers_in
 from ..tables.table import Table
 
-__all__ = ["ROLES", "find_columns", "is_yes_no", "role_of", "words_of"]
+__all__ = ["find_columns", "is_yes_no", "role_of", "words_of"]
 
 # The first name that a table has is taken. They are written as `_key` has them.
 USUAL = {
@@ -36,7 +36,6 @@ GOALS = (
     "registrations registered subscriptions subscribed leads goals goal installs installed clicks click clicked "
     "responses responded replies opens opened bookings booked downloads completed outcome sum"
 )
-ROLES = tuple(USUAL)
 # Names of columns that tell several tests or metrics apart, which must not be added up
 SEVERAL = "experiment experimentname experimentid test testname testid metric metricname event eventname goal goalname"
 MOST_VARIANTS = 50
@@ -56,12 +55,9 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
         BadParameter: A role or a column that is named does not exist, or a column could be one of several.
     """
     for role in named:
-        if role not in ROLES:
-            raise BadParameter(f"a table of results has no {role}: name the columns of {', '.join(ROLES)}")
-    try:
-        columns = {role: table.find(name) for role, name in named.items() if name not in (None, "none")}
-    except ValueError as error:
-        raise BadParameter(str(error)) from error
+        if role not in USUAL:
+            raise BadParameter(f"a table of results has no {role}: name the columns of {', '.join(USUAL)}")
+    columns = {role: table.find(name) for role, name in named.items() if name not in (None, "none")}
     names = {_key(str(name)): str(name) for name in table.frame.columns if name not in columns.values()}
     for role in USUAL.keys() - named.keys():
         if usual := next((names[name] for name in USUAL[role].split() if name in names), None):
@@ -111,9 +107,8 @@ def _key(name: str) -> str:
 def role_of(name: str) -> str | None:
     """What a column of this name usually holds."""
     key = _key(name)
-    return next(
-        (role for role, names in USUAL.items() if key in names.split()), "conversions" if key in GOALS.split() else None
-    )
+    roles = (role for role, names in (*USUAL.items(), ("conversions", GOALS)) if key in names.split())
+    return next(roles, None)
 
 
 def _only(table: Table, names: list[str], role: str, what: str) -> str:

@@ -50,11 +50,8 @@ def abtest(
     Raises:
         BadParameter: The table cannot be read, or could mean two things.
     """
-    try:
-        table = read_table(data, decimal=decimal)
-    except ValueError as error:
-        raise BadParameter(str(error)) from error
-    return judge(read_outcomes(table, columns or {}), split=split, days=days, alpha=alpha)
+    outcomes = read_outcomes(read_table(data, decimal=decimal), columns or {})
+    return judge(outcomes, split=split, days=days, alpha=alpha)
 
 
 def judge(

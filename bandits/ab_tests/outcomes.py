@@ -55,8 +55,6 @@ def read_outcomes(table: Table, columns: Mapping[str, str | None]) -> Outcomes:
     Raises:
         BadParameter: The table does not say it, or it can mean two things.
     """
-    if not len(table):
-        raise BadParameter(f"{table.name} has no rows below the names of its columns")
     turned = table if "variant" in columns else upright(table)
     rows = Rows(turned, find_columns(turned, columns))
     if "visitors" not in rows.columns:
@@ -184,7 +182,7 @@ def _join_visits(rows: Rows) -> None:
     if rows.column("user").duplicated().any():
         frame, before = rows.table.frame, len(rows.table)
         how = {variant: "first"} | ({rows.columns["date"]: "first"} if "date" in rows.columns else {})
-        for role in rows.columns.keys() & {"conversions", "revenue"}:
+        for role in sorted(rows.columns.keys() & {"conversions", "revenue"}):
             how[rows.columns[role]] = "max" if is_yes_no(rows.column(role)) else "sum"
             frame = frame.assign(**{rows.columns[role]: rows.numbers(role, empty_is_0=True)})
         frame = frame.groupby(user, as_index=False, sort=False).agg(how)

@@ -10,7 +10,7 @@ import numpy as np
 
 from ..errors import BadParameter
 from ..numerics.arrays import FloatArray, IntArray
-from ..tables.table import Table
+from ..tables.table import Table, as_text
 from ..text.wording import count
 from .columns import MOST_VARIANTS
 
@@ -38,17 +38,12 @@ class Rows:
 
     def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
         """A column as numbers."""
-        name, column, table = self.columns[role], self.column(role), self.table
-        if empty_is_0 and (empty := int(column.isna().sum())):
-            zero = 0 if column.dtype.kind in "biuf" else "no"
-            table = replace(table, frame=table.frame.assign(**{name: column.fillna(zero)}))
+        name, counts = self.columns[role], role in ("visitors", "conversions")
+        values = self.table.numbers(name, "results", whole=counts, empty=0.0 if empty_is_0 else None)
+        if empty := int(self.column(role).isna().sum()):
             self.notes.append(f"counted {count(empty, 'empty cell')} of '{name}' as 0")
-        try:
-            values = table.numbers(name, "results", whole=role in ("visitors", "conversions"))
-        except ValueError as error:
-            raise BadParameter(str(error)) from error
         if role in ("visitors", "conversions", "rate", "squares") and values.size and values.min() < 0:
-            raise BadParameter(f"{table.name}: column '{name}' holds {values.min():g}, expected 0 or more")
+            raise BadParameter(f"{self.table.name}: column '{name}' holds {values.min():g}, expected 0 or more")
         self.used.append(role)
         return values
 
@@ -57,7 +52,7 @@ class Rows:
         import pandas as pd
 
         codes, entries = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
-        names = [f"{entry:g}" if isinstance(entry, float) else str(entry) for entry in entries]
+        names = [as_text(entry) for entry in entries]
         if entries.dtype.kind in "biuf":
             names = [f"{self.columns['variant']} {name}" for name in names]
         first = dict[str, str]()  # the first spelling of each name

@@ -16,6 +16,7 @@ from ..errors import BadParameter
 from ..numerics.streams import Streams
 from ..protocol import IntArray, Problem
 from ..simulation.specs import agent
+from ..tables.files import read_table
 from ..text.tables import Parts, TextTable
 from ..text.wording import count, listed, shortened
 from .guesses import Guesses, read_guesses
@@ -80,9 +81,7 @@ class FailureResult:
     @property
     def remarks(self) -> list[str]:
         """What stands below the table."""
-        lines = []
-        if self.next:
-            lines.append(f"Check next: rows {listed([str(row) for row in self.next], 'and')}.")
+        lines = [f"Check next: rows {listed([str(row) for row in self.next], 'and')}."] if self.next else []
         return lines if self.note is None else [*lines, self.note]
 
     def parts(self) -> Parts:
@@ -135,10 +134,7 @@ def failures(
     """
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")
-    try:
-        guesses = read_guesses.__wrapped__(data, label, guess, right, features and tuple(features), None, decimal)
-    except ValueError as error:
-        raise BadParameter(str(error)) from error
+    guesses = read_guesses(read_table(data, decimal=decimal), label, guess, right, features)
     checked = np.flatnonzero(guesses.checked)
     return FailureResult(
         answers=len(guesses.wrong),
@@ -160,13 +156,13 @@ def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
     for group in groups_of(links, wrong):
         if len(group) <= least:
             break
-        there = np.unique(np.concatenate([group, links[group].indices]))
+        nearby = np.unique(np.concatenate([group, links[group].indices]))
         mistakes = Counter(guesses.mistakes[k] for k in checked[group]) if guesses.mistakes else Counter[str]()
         shown = checked[typical(features, group)]
         kinds.append(
             Kind(
                 errors=len(group),
-                checked=len(there),
+                checked=len(nearby),
                 mistake=mistakes.most_common(1)[0][0] if mistakes else None,
                 rows=tuple((shown + 1).tolist()),
                 text=None if guesses.texts is None else guesses.texts[shown[0]],

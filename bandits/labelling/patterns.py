@@ -58,9 +58,9 @@ def most_by_chance(links: Any, wrong: NDArray[np.bool_]) -> int:
     return int(np.quantile(sizes, 0.95, method="higher"))
 
 
-def typical(features: FloatArray, group: IntArray, count: int = 3) -> IntArray:
+def typical(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
     """Those items of a group that are closest to its middle."""
-    there = features[group]
-    away = ((there - there.mean(axis=0)) ** 2).sum(axis=1)
-    items: IntArray = group[np.argsort(away, kind="stable")[:count]]
+    points = features[group]
+    away = ((points - points.mean(axis=0)) ** 2).sum(axis=1)
+    items: IntArray = group[np.argsort(away, kind="stable")[:most]]
     return items

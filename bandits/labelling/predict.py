@@ -7,7 +7,7 @@ in turn tells how far a prediction is off.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from math import comb
 from typing import Any
 
@@ -19,7 +19,6 @@ from ..numerics.streams import Streams
 from ..protocol import FloatArray
 from ..tables.columns import is_words
 from ..tables.files import read_table
-from ..tables.standard import standardised
 from ..text.numbers import count_text
 from ..text.wording import count as counted
 from ..text.wording import listed
@@ -103,29 +102,22 @@ def predict(
     Raises:
         BadParameter: The table cannot be read or lacks something, or the count is too small.
     """
-    try:
-        table = read_table(data, None, decimal)
-        empty = label is None or label in table.empty
-        others = [name for name in table.others(label) if not is_words(table.column(name))]
-        names = others if features is None else list(features)
-        if not len(table) or not names:
-            raise ValueError(f"{table.name} has no column of numbers that describes a setting")
-        points = standardised(np.stack([table.numbers(name) for name in names], axis=1), table.name)
-        measured = np.zeros(len(table), dtype=np.bool_) if empty else table.column(str(label)).notna().to_numpy()
-        labels = np.zeros(0) if empty else replace(table, frame=table.frame[measured]).numbers(str(label), "labels")
-    except ValueError as error:
-        raise BadParameter(str(error)) from error
+    table = read_table(data, decimal=decimal)
+    labels = np.full(len(table), np.nan) if label is None else table.numbers(label, "labels", empty=np.nan)
+    measured = ~np.isnan(labels)
+    names = [name for name in table.others(label) if not is_words(table.column(name))] if features is None else features
+    points = table.features(names)
     degree = _highest(points.shape[1], count) if degree is None else degree
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
         least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
         raise BadParameter(
-            f"count is {count}, too few for {len(names)} columns: measure {least} rows, or name features"
+            f"count is {count}, too few for {points.shape[1]} columns: measure {least} rows, or name features"
         )
     terms = polynomials(points, degree)
     chance = chances(leverages(terms), min(count, len(points)))
     luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(chance, tree_order(points), luck)
-    predicted, off = _fitted(terms, chance, measured, labels)
+    predicted, off = _fitted(terms, chance, measured, labels[measured])
     frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
     return Prediction(
         known=int(measured.sum()),
@@ -134,7 +126,7 @@ def predict(
         terms=terms.shape[1],
         predicted=predicted,
         error=off,
-        spread=None if off is None else float(labels.std()),
+        spread=None if off is None else float(labels[measured].std()),
         frame=frame,
         note=table.note,
     )

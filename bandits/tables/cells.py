@@ -93,9 +93,7 @@ def _number(cell: str) -> Number | None:
     if UNCLEAR.fullmatch(digits) and not match["exponent"]:
         return Number(sign, digits, *rest, unclear=True)
     marks = [letter for letter in digits if letter in ".,"]
-    decimal: str | None = None
-    if len(marks) == 1 or (marks and marks.count(marks[-1]) == 1):
-        decimal = "," if marks[-1] == "," else "."
+    decimal = marks[-1] if marks and marks.count(marks[-1]) == 1 else None
     whole, _, after = digits.partition(decimal) if decimal else (digits, "", "")
     grouped = GROUPED.fullmatch(whole)
     if (whole and not whole.isdecimal() and not grouped) or (after and not after.isdecimal()):

@@ -11,7 +11,7 @@ import numpy as np
 
 from .cells import Number, is_missing, numbers_in, value_of
 
-__all__ = ["MOST_CHOICES", "cleaned", "is_number", "is_words", "with_plain_types"]
+__all__ = ["MOST_CHOICES", "cleaned", "is_lists", "is_number", "is_words", "with_plain_types"]
 
 MOST_CHOICES = 1000  # different words of a column, which are told apart
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
@@ -83,9 +83,7 @@ def cleaned(
     numeric: dict[str, _Numbers] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
         frame[name], numbers, pair = _read(frame[name])
-        if numbers is not None and not (
-            typed and numbers.plain.all() and all(cell.isdecimal() for cell in numbers.read)
-        ):
+        if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
         elif pair is not None:
             remarks.append(f"column '{name}' has '{pair[0]}' and '{pair[1]}', which count as two")
@@ -111,6 +109,12 @@ def cleaned(
 def is_number(column: Any) -> bool:
     """Whether a column of a `Table` holds numbers, or true and false."""
     return column.dtype.kind in "biuf"
+
+
+def is_lists(column: Any) -> bool:
+    """Whether a column holds lists, such as an embedding."""
+    filled = column.dropna()
+    return len(filled) > 0 and isinstance(filled.iloc[0], list | tuple | np.ndarray)
 
 
 def is_words(column: Any) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ..errors import in_one_line
+from ..errors import BadParameter, in_one_line
 from .columns import cleaned, with_plain_types
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
@@ -43,7 +43,7 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def content_of(path: str) -> bytes:
-    """The bytes of a file, or of a frame that was kept under this name; ValueError if they cannot be read."""
+    """The bytes of a file, or of a frame that was kept under this name; BadParameter if they cannot be read."""
     file = Path(path).expanduser()
     if path_in_cache(path).is_file() and not file.exists():
         file = path_in_cache(path)
@@ -51,9 +51,9 @@ def content_of(path: str) -> bytes:
         check_size(file.stat().st_size)
         return file.read_bytes()
     except OSError as error:
-        raise ValueError(f"cannot read {path}: {error.strerror or error}") from error
+        raise BadParameter(f"cannot read {path}: {error.strerror or error}") from error
     except ValueError as error:
-        raise ValueError(f"cannot read {path}: {error}") from error
+        raise BadParameter(f"cannot read {path}: {error}") from error
 
 
 def read_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
@@ -65,25 +65,31 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
         decimal: The decimal mark, where a number such as 1,250 does not show it.
 
     Raises:
-        ValueError: It cannot be read, or its digest is another one.
+        BadParameter: It cannot be read, has no rows, or its digest is another one.
     """
     if decimal not in (None, ",", "."):
-        raise ValueError(f"decimal must be ',' or '.', got {decimal!r}")
-    if is_frame(data):
-        return _table("the table", Raw(pandas_frame(data)), decimal)
-    path = str(data)
+        raise BadParameter(f"decimal must be ',' or '.', got {decimal!r}")
+    table = (
+        _table("the table", Raw(pandas_frame(data)), decimal) if is_frame(data) else _read(str(data), digest, decimal)
+    )
+    if not len(table):
+        raise BadParameter(f"{table.name} has no rows below the names of its columns")
+    return table
+
+
+def _read(path: str, digest: str | None, decimal: str | None) -> Table:
     content = content_of(path)
     if digest is not None and digest_of(content) != digest:
-        raise ValueError(
+        raise BadParameter(
             f"{path} has changed: its digest is {digest_of(content)}, expected {digest}; restore the file, or declare "
             f"the environment anew"
         )
     if not content[:1000].strip() and not content.strip():
-        raise ValueError(f"{path} is empty")
+        raise BadParameter(f"{path} is empty")
     try:
         return _table(path, raw_table(unpacked(content), decimal), decimal)
     except Exception as error:
-        raise ValueError(f"cannot read {path}: {in_one_line(error)}") from error
+        raise BadParameter(f"cannot read {path}: {in_one_line(error)}") from error
 
 
 def _table(name: str, raw: Raw, decimal: str | None) -> Table:

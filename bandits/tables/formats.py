@@ -54,11 +54,7 @@ def unpacked(content: bytes) -> bytes:
             return bytes(whole)
     if content.startswith(b"PK") and not is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
-        names = [
-            member.filename
-            for member in archive.infolist()
-            if not member.is_dir() and "__MACOSX" not in member.filename
-        ]
+        names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
         if not SPREADSHEET & set(names):
             if len(names) != 1:
                 raise ValueError(f"the archive holds {len(names)} files, expected one: unpack it, and give one of them")

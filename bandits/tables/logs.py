@@ -19,9 +19,9 @@ from __future__ import annotations
 import io
 import json
 import re
-import zipfile
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -37,9 +37,9 @@ SAMPLE = 1 << 16
 
 
 class Visit(NamedTuple):
-    """A visitor: what was known, which arm of which was shown, at what cost or reward, and how likely that was."""
+    """A visitor: the arm that was shown, its cost or reward and its probability, and the arms of the choice."""
 
-    known: dict[str, Any]
+    features: dict[str, Any]
     arm: str
     reward: float
     propensity: float
@@ -54,7 +54,7 @@ def is_arrays(content: bytes) -> bool:
 def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
     """A table and remarks from a log of another program; None if it is a table, or something else."""
     if is_arrays(content):
-        return _from_arrays(content)
+        return _from_arrays(content), []
     begin = content[:SAMPLE].decode(errors="replace").lstrip()
     reader: Callable[[Iterable[str]], Iterator[Visit]]
     if YAHOO.match(begin):
@@ -95,11 +95,11 @@ def _frame(visits: list[Visit], costs: bool) -> tuple[Any, list[str]]:
         "reward": reward,
         "propensity": [visit.propensity for visit in visits],
     }
-    names = dict.fromkeys(name for visit in visits for name in visit.known)
+    names = dict.fromkeys(name for visit in visits for name in visit.features)
     for name in names:
-        values = [visit.known.get(name, 0) for visit in visits]
+        values = [visit.features.get(name, 0) for visit in visits]
         if any(isinstance(value, str) for value in values):
-            values = [str(visit.known.get(name, "")) for visit in visits]
+            values = [str(visit.features.get(name, "")) for visit in visits]
         columns[name if name not in columns else f"{name}_of_visitor"] = values
     return pd.DataFrame(columns), remarks
 
@@ -112,8 +112,8 @@ def _yahoo(lines: Iterable[str]) -> Iterator[Visit]:
         choice = tuple(sorted(words[0] for article in pool if (words := article.split())))
         time_arm_click = head.split()
         if len(time_arm_click) == 3 and time_arm_click[1] in choice:  # some lines of R6A are broken
-            known = {f"feature {name}": value for name, value in _features(user) if name != "1"}  # which is always 1
-            yield Visit(known, time_arm_click[1], float(time_arm_click[2]), 1 / len(choice), choice)
+            features = {f"feature {name}": value for name, value in _features(user) if name != "1"}  # which is always 1
+            yield Visit(features, time_arm_click[1], float(time_arm_click[2]), 1 / len(choice), choice)
 
 
 def _wabbit(lines: Iterable[str]) -> Iterator[Visit]:
@@ -185,10 +185,7 @@ def _arm_of(features: Mapping[str, Any]) -> str:
 
 def _dsjson(lines: Iterable[str]) -> Iterator[Visit]:
     """A JSON object for each visitor; lines without an outcome, or whose arm was not shown in the end, are left out."""
-    for line in lines:
-        if not line.strip():
-            continue
-        event = json.loads(line)
+    for event in map(json.loads, filter(str.strip, lines)):
         observed = event.get("o") or []
         if (
             "_label_cost" not in event
@@ -199,11 +196,11 @@ def _dsjson(lines: Iterable[str]) -> Iterator[Visit]:
         context = dict(event["c"])
         choice = [_arm_of(dict(_flat(entry))) for entry in context.pop("_multi")]
         index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
-        known = {name: value for name, value in _flat(context) if not name.startswith("_")}
+        features = {name: value for name, value in _flat(context) if not name.startswith("_")}
         if "Timestamp" in event:
-            known["Timestamp"] = event["Timestamp"]
+            features["Timestamp"] = event["Timestamp"]
         cost, probability = float(event["_label_cost"]), float(event["_label_probability"])
-        yield Visit(known, choice[index], cost, probability, tuple(sorted(choice)))
+        yield Visit(features, choice[index], cost, probability, tuple(sorted(choice)))
 
 
 def _flat(data: Any, name: str = "") -> Iterator[tuple[str, Any]]:
@@ -220,17 +217,14 @@ def _flat(data: Any, name: str = "") -> Iterator[tuple[str, Any]]:
         yield _named(name, float(data) if isinstance(data, bool) else data)
 
 
-def _from_arrays(content: bytes) -> tuple[Any, list[str]]:
+def _from_arrays(content: bytes) -> Any:
     """Arrays of ``numpy.savez``; those that are objects, such as None, are not opened."""
     arrays = {}
-    with zipfile.ZipFile(io.BytesIO(content)) as archive:
-        for name in archive.namelist():
-            with archive.open(name) as file:
-                try:
-                    arrays[name.removesuffix(".npy")] = np.lib.format.read_array(file, allow_pickle=False)
-                except ValueError:
-                    continue
-    return frame_of_feedback(arrays), []
+    with np.load(io.BytesIO(content), allow_pickle=False) as archive:
+        for name in archive.files:
+            with suppress(ValueError):
+                arrays[name] = archive[name]
+    return frame_of_feedback(arrays)
 
 
 def frame_of_feedback(feedback: Mapping[str, Any]) -> Any:

@@ -46,8 +46,7 @@ def _number(cell: Any, where: str) -> float | None:
     if not numbers:
         rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
         raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
-    if numbers[cell].unclear:
-        raise ValueError(
-            f"{where}: {cell!r} may be {value_of(numbers[cell], ','):g} or {value_of(numbers[cell], '.'):g}"
-        )
-    return value_of(numbers[cell], ".")
+    number = numbers[cell]
+    if number.unclear:
+        raise ValueError(f"{where}: {cell!r} may be {value_of(number, ','):g} or {value_of(number, '.'):g}")
+    return value_of(number, ".")

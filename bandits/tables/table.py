@@ -1,7 +1,8 @@
-"""A clean table, and its columns as what they are needed for: numbers, or the choices between which they tell."""
+"""A clean table, and its columns as what they are needed for: numbers, features, times or choices."""
 
 from __future__ import annotations
 
+import math
 import unicodedata
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -9,12 +10,13 @@ from typing import Any
 
 import numpy as np
 
+from ..errors import BadParameter
 from ..protocol import FloatArray, IntArray
 from .cells import is_missing, numbers_in
-from .columns import MOST_CHOICES, cleaned, is_words
+from .columns import MOST_CHOICES, cleaned, is_lists, is_words
 from .times import times_in
 
-__all__ = ["Table"]
+__all__ = ["Table", "as_text", "standardised"]
 
 REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
 YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false": 0.0, "f": 0.0}
@@ -22,7 +24,7 @@ YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false"
 
 @dataclass(frozen=True, eq=False)
 class Table:
-    """A table that was read and cleaned.
+    """A table that was read and cleaned. Its methods raise `BadParameter` for a column that is missing or unfit.
 
     Attributes:
         name: Name of the file, for messages.
@@ -55,46 +57,48 @@ class Table:
         alike = {_same(name) for name in names if name is not None and name not in left_out}
         return [name for name in columns if name not in left_out and _same(name) not in alike]
 
-    def find(self, name: str) -> str:
-        """The name of a column as the frame has it; letter case, spaces and underscores may differ.
+    def is_empty(self, name: str) -> bool:
+        """Whether the file has this column, but no value in it."""
+        return name not in self.frame.columns and _same(name) in map(_same, self.empty)
 
-        Raises:
-            ValueError: There is none of that name, or there are several.
-        """
+    def find(self, name: str) -> str:
+        """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
         if name in self.frame.columns:
             return name
-        if _same(name) in map(_same, self.empty):
-            raise ValueError(f"{self.name}: column '{name}' is empty")
+        if self.is_empty(name):
+            raise BadParameter(f"{self.name}: column '{name}' is empty")
         matches = [str(column) for column in self.frame.columns if _same(column) == _same(name)]
         if len(matches) == 1:
             return matches[0]
         known = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
         if not self.named:
-            raise ValueError(
+            raise BadParameter(
                 f"{self.name} has no column '{name}': its first line holds data, not names. Put a line of names above "
                 f"it, or call the columns by their numbers: {known}"
             )
-        raise ValueError(f"{self.name} has no column '{name}': it has {known}")
+        raise BadParameter(f"{self.name} has no column '{name}': it has {known}")
 
     def column(self, name: str) -> Any:
-        """A column as it is.
-
-        Raises:
-            ValueError: There is none of that name.
-        """
+        """A column as it is."""
         return self.frame[self.find(name)]
 
-    def numbers(self, name: str, what: str = "features", *, whole: bool = False) -> FloatArray:
+    def as_written(self, name: str) -> Any:
+        """A column whose cells are names: 10 % stays a text."""
+        return self.written.get(self.find(name), self.column(name))
+
+    def numbers(
+        self, name: str, what: str = "features", *, whole: bool = False, empty: float | None = None
+    ) -> FloatArray:
         """A column as finite numbers, 1 for yes and 0 for no.
 
         Args:
             name: Name of the column.
             what: What the numbers are, for messages.
             whole: Whether they count something: then 1,250 can only be 1250.
-
-        Raises:
-            ValueError: It is something else, or it does not show what its numbers are.
+            empty: What an empty cell stands for, such as 0 or NaN. None refuses it.
         """
+        if empty is not None and self.is_empty(name):
+            return np.full(len(self), empty)
         column, where = self.column(name), f"{self.name}: column '{name}'"
         if is_words(column):
             unclear = _unclear(column) if whole else None
@@ -103,54 +107,85 @@ class Table:
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
             if not words.isin(YES).all():
-                raise ValueError(f"{where} {_what_is_wrong(column, what)}")
+                raise BadParameter(f"{where} {_what_is_wrong(column, what)}")
             column = column.astype(str).str.lower().map(YES)
         try:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
         except (TypeError, ValueError) as error:
-            raise ValueError(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
-        bad = np.flatnonzero(~np.isfinite(values))
+            raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
+        bad = np.flatnonzero(~np.isfinite(values) if empty is None else np.isinf(values))
         if bad.size:
             value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
-            raise ValueError(f"{where}, row {bad[0] + 1} is {value}, expected a finite number")
-        return values
+            raise BadParameter(f"{where}, row {bad[0] + 1} is {value}, expected a finite number")
+        return values if empty is None else np.where(np.isnan(values), empty, values)
+
+    def vectors(self, name: str) -> FloatArray:
+        """A column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
+        if not is_lists(column := self.column(name)):
+            return self.numbers(name)[:, None]
+        try:
+            vectors = np.array(column.tolist(), dtype=np.float64)
+        except (TypeError, ValueError):
+            vectors = np.empty(0)
+        if vectors.ndim != 2 or not np.isfinite(vectors).all():
+            raise BadParameter(
+                f"{self.name}: column '{name}' holds lists, expected as many finite numbers in every row: or leave it "
+                "out of the features"
+            )
+        return vectors
 
     def matrix(self, names: Sequence[str], what: str = "features") -> FloatArray:
         """Several columns as `numbers`, side by side: (n, len(names))."""
         return np.stack([self.numbers(name, what) for name in names], axis=1)
 
-    def times(self, name: str) -> Any:
-        """A column as times of pandas; None if it holds none. `bandits.tables.times.clock` makes features of them.
+    def features(self, names: Sequence[str]) -> FloatArray:
+        """Several columns as `vectors`, side by side and `standardised`."""
+        if not names:
+            raise BadParameter(f"{self.name} has no column of numbers that describes a row, such as an embedding")
+        return standardised(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
 
-        Raises:
-            ValueError: Nothing tells whether the day or the month comes first.
-        """
+    def times(self, name: str) -> Any:
+        """A column as times of pandas; None if it holds none. `bandits.tables.times.clock` makes features of them."""
         try:
             return times_in(self.column(name))
         except ValueError as error:
-            raise ValueError(f"{self.name}: {error}") from error
+            raise BadParameter(f"{self.name}: {error}") from error
 
     def choices(self, name: str, what: str) -> tuple[list[Any], IntArray]:
-        """The different values of a column in order, and the number of that of each row; ``what`` says what they are.
-
-        Raises:
-            ValueError: An entry is missing, or there are too many different ones.
-        """
-        column, where, expected = (
-            self.column(name),
-            f"{self.name}: column '{name}'",
-            f"a{'n' * (what[0] in 'aeiou')} {what}",
-        )
-        column = self.written.get(self.find(name), column)
+        """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
+        column, where = self.as_written(name), f"{self.name}: column '{name}'"
+        expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
-            raise ValueError(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
+            raise BadParameter(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
         codes, different = column.factorize()
         if len(different) > MOST_CHOICES:
-            raise ValueError(f"{where} holds {len(different)} different values: is it {expected}?")
+            raise BadParameter(f"{where} holds {len(different)} different values: is it {expected}?")
         values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
         number = {value: k for k, value in enumerate(values)}
         return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
+
+
+def standardised(features: FloatArray, name: str) -> FloatArray:
+    """Columns that vary, with mean 0 and standard deviation 1; sums are exact, so the same on any machine.
+
+    Raises:
+        BadParameter: None varies; ``name`` says what they are from.
+    """
+    columns = []
+    for column in features.T.tolist():
+        mean = math.fsum(column) / len(column)
+        sd = math.sqrt(math.fsum((x - mean) ** 2 for x in column) / len(column))
+        if min(column) < max(column) and sd > 0:
+            columns.append([(x - mean) / sd for x in column])
+    if not columns:
+        raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
+    return np.ascontiguousarray(np.array(columns).T)
+
+
+def as_text(cell: Any) -> str:
+    """A cell as a name: 3, not 3.0, which pandas makes of it beside an empty cell."""
+    return f"{cell:g}" if isinstance(cell, float) else str(cell)
 
 
 def _same(name: Any) -> str:

@@ -114,15 +114,13 @@ def _separator(lines: Sequence[str], quote: str) -> str:
     """What cuts most lines into the same number of cells."""
 
     def share(separator: str) -> float:
-        widths = [len([*filter(None, row)]) and len(row) for row in _rows(lines, separator, quote)[0]]
-        widths = [width for width in widths if width]
+        widths = [len(row) for row in _rows(lines, separator, quote)[0] if any(row)]
         if separator in IN_WORDS and 1 in widths:
             return 0.0
         return max((widths.count(width) / len(widths) for width in set(widths) - {1}), default=0.0)
 
-    shares = {separator: share(separator) for separator in SEPARATORS}
-    best = max(shares, key=lambda separator: shares[separator])
-    return best if shares[best] else ","
+    best = max(SEPARATORS, key=share)
+    return best if share(best) else ","
 
 
 def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[str]], list[int]]:

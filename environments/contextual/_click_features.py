@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from bandits.protocol import FloatArray
-from bandits.tables.columns import is_number
+from bandits.tables.columns import is_lists, is_number
 from bandits.tables.table import Table
 from bandits.tables.times import clock
 from bandits.text.wording import count
@@ -65,8 +65,8 @@ def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
 
 def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray]]:
     """Numbers by what they describe: those of a column, of its lists, of its times, or one for each of its words."""
-    if _holds_lists(column):
-        return {name: _from_lists(log, name, column)}
+    if is_lists(column):
+        return {name: list(np.ascontiguousarray(log.vectors(name).T))}
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
             raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
@@ -76,32 +76,11 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray
         return {f"{part} of {name}": waves for part, waves in parts.items()}
     if is_number(column):
         return {name: [log.numbers(name)]}
-    texts = _words(column)
+    texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
         raise ValueError(f"{log.name}: column '{name}' holds {len(words):,} different words, at most {MOST_WORDS}")
     return {name: [(texts == word).astype(np.float64) for word in words]}
-
-
-def _words(column: Any) -> Any:
-    """Entries as texts, (n,), "" for missing ones: also of categories, which take no new words."""
-    texts = column.astype(object)
-    return texts.where(column.notna(), "").astype(str).to_numpy(dtype=object)
-
-
-def _holds_lists(column: Any) -> bool:
-    """Whether entries are lists of numbers, such as the embedding of a visitor."""
-    filled = column.dropna()
-    return len(filled) > 0 and isinstance(filled.iloc[0], list | tuple | np.ndarray)
-
-
-def _from_lists(log: Table, name: str, column: Any) -> list[FloatArray]:
-    try:
-        return list(np.ascontiguousarray(np.stack(column.tolist()).astype(np.float64).T))
-    except (TypeError, ValueError) as error:
-        raise ValueError(
-            f"{log.name}: column '{name}' holds lists, expected as many numbers in every row: leave it out of features"
-        ) from error
 
 
 def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:
@@ -110,7 +89,7 @@ def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None
         return "known only afterwards, by its name"
     if column.isna().all():
         return "empty"
-    if _holds_lists(column):
+    if is_lists(column):
         return "a list in every row: name it with --features to use its numbers"
     if _follows_clicks(column, reward):
         return "known only afterwards: it changes only with a click"

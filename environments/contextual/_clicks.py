@@ -167,8 +167,6 @@ def click_log(
     if not is_file(data):
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
     log = read_table(data, digest, decimal)
-    if not len(log):
-        raise ValueError(f"{data} has no rows")
     asked = action, reward, propensity
     action, reward = _usual(log, action, "action", ARM), _usual(log, reward, "reward", OUTCOME | SOLD, EARNED)
     propensity = _usual(log, propensity, None, PROPENSITY)

@@ -12,8 +12,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 from bandits.tables.files import is_file, read_table
-from bandits.tables.standard import standardised
-from bandits.tables.table import Table
+from bandits.tables.table import Table, standardised
 from bandits.text.installing import install_command
 
 from ._rows import context_of
@@ -113,8 +112,8 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
 def _columns(table: Table, label: str) -> tuple[FloatArray, IntArray]:
     """Features and classes."""
     names = table.others(table.find(label))
-    if not len(table) or not names:
-        raise ValueError(f"{table.name} has {len(table)} rows and {len(names) + 1} columns: give a row, and a feature")
+    if not names:
+        raise ValueError(f"{table.name} has no column but '{label}': give a feature")
     classes, labels = table.choices(label, "class")
     if len(classes) < 2:
         raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}: there is nothing to learn")

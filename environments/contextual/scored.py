@@ -21,7 +21,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.tables.files import is_file, read_table, with_digest
-from bandits.tables.standard import standardised
 from bandits.text.numbers import count_text
 
 from ._rows import DrawnRows, context_of
@@ -65,8 +64,6 @@ def score_table(
         raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
     built_in = data == BUILT_IN
     table = read_table(str(Path(__file__).parent / "data" / f"{data}.parquet") if built_in else data, digest, decimal)
-    if not len(table):
-        raise ValueError(f"{data} has no rows")
     scores, features = (tuple(map(table.find, names)) for names in (scores, features))
     scores = scores or (MODELS if built_in else ())
     features = features or (tuple(name for name in table.frame.columns if name not in MODELS) if built_in else ())
@@ -74,11 +71,9 @@ def score_table(
         raise ValueError(f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}")
     if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
         raise ValueError(f"'{both[0]}' is among the features, but is known only afterwards")
-    known = None
-    if features:
-        known = np.concatenate([standardised(table.matrix(features), data), np.ones((len(table), 1))], axis=1)
+    contexts = np.column_stack([table.features(features), np.ones(len(table))]) if features else None
     paid = table.matrix(costs, "costs") if costs else None
-    return ScoreTable(known, table.matrix(scores, "scores"), paid, scores, table.note)
+    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, table.note)
 
 
 @register_environment("scored", source="this project")

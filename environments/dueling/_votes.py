@@ -25,8 +25,6 @@ EVEN = ("tie", "both", "draw", "equal", "neither", "none")
 def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
     """Ratings of the options in alphabetical order, and a note that names them, from ``model_a, model_b, winner``."""
     table = read_table(data, digest)
-    if table.frame.empty:
-        raise ValueError(f"{table.name} has no votes")
     names = {name.casefold(): name for name in table.frame.columns}
     pair = next((pair for pair in PAIRS if set(pair) <= names.keys()), None)
     if pair is None:

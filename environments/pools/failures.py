@@ -16,23 +16,29 @@ References:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.labelling.guesses import read_guesses
+from bandits.labelling.guesses import Guesses, read_guesses
 from bandits.labelling.patterns import groups_of, links_between
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import is_file, with_digest
+from bandits.tables.files import is_file, read_table, with_digest
 
 from ._pools import digits, made
 
 __all__ = ["Failures"]
 
 FEWEST = 10  # errors of a pattern
+
+
+@lru_cache(maxsize=4)
+def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
+    return read_guesses(read_table(data, digest, decimal), *columns)
 
 
 @register_environment("failures", source="Nguyen and Nguyen (2023)")
@@ -75,7 +81,7 @@ class Failures:
         columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)
-            table = read_guesses(data, label, guess, right, names, digest, decimal)
+            table = _guesses(data, digest, decimal, label, guess, right, names)
             checked, self.note = table.checked, table.note
             items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
             guesses = None if table.guesses is None else table.guesses[checked]

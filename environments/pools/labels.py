@@ -26,7 +26,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, method
 from bandits.registry import register_environment
 from bandits.tables.files import is_file, read_table, with_digest
-from bandits.tables.standard import standardised
 
 __all__ = ["Labels"]
 
@@ -61,9 +60,7 @@ def of_table(
         raise ValueError(f"label is missing: name the column of {data} that holds the labels")
     table = read_table(data, digest, decimal)
     names = table.others(label) if features is None else features
-    if not len(table) or not names:
-        raise ValueError(f"{data} has {len(table)} rows and {len(names)} columns beside the labels: give some of each")
-    return standardised(table.matrix(names), data), table.numbers(label, "labels"), table.note
+    return table.features(names), table.numbers(label, "labels"), table.note
 
 
 @register_environment("labels", source="Shimizu et al. (2024)")

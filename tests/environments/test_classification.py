@@ -157,8 +157,8 @@ def test_a_run_goes_on_with_the_file_that_it_began_with(table, tmp_path):
         ("petal,kind\n1,a\n2,a\n", "column 'kind' holds one class, 'a'"),
         ("petal,kind\n3,a\n3,b\n", "flowers.csv has no feature that varies"),
         ("petal,sort\n1,a\n2,b\n", "flowers.csv has no column 'kind': it has petal, sort"),
-        ("kind\na\nb\n", "flowers.csv has 2 rows and 1 columns"),
-        ("petal,kind\n", "flowers.csv has 0 rows and 2 columns"),
+        ("kind\na\nb\n", "flowers.csv has no column but"),
+        ("petal,kind\n", "flowers.csv has no rows"),
         ("", "flowers.csv is empty"),
     ],
 )

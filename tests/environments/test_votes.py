@@ -65,5 +65,5 @@ def test_a_table_without_options_says_how_to_name_them():
 
 def test_a_table_without_votes_says_so(tmp_path):
     (tmp_path / "votes.csv").write_text("model_a,model_b,winner\n")
-    with pytest.raises(ValueError, match=r"votes\.csv has no votes"):
+    with pytest.raises(ValueError, match=r"votes\.csv has no rows"):
         environment("duels", data=str(tmp_path / "votes.csv")).build(Streams(seed=0, size=2))

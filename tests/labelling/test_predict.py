@@ -68,6 +68,18 @@ def test_a_request_without_sense_is_refused(alloys, options, fact):
         predict(alloys[0], **options)
 
 
+def test_a_table_that_is_measured_in_part_is_refused_for_what_is_wrong_with_it(alloys):
+    table = alloys[0].assign(strength=[None] * 398 + [1.0, np.inf])
+    with pytest.raises(BadParameter, match="no column 'strenght'"):
+        predict(table, label="strenght")
+    with pytest.raises(BadParameter, match="'strength', row 400 is inf"):
+        predict(table, label="strength")
+
+
+def test_a_column_without_labels_may_be_named_in_any_letter_case(alloys):
+    assert predict(alloys[0].assign(strength=None), label="Strength").next == predict(alloys[0]).next
+
+
 def test_the_command_writes_the_table_with_its_predictions(alloys, bandits, tmp_path):
     table, strength = alloys
     table.to_csv(tmp_path / "alloys.csv", index=False)
