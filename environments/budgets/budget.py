@@ -24,15 +24,16 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.spending import best_plan
 
+from .._base import BaseEnvironment
+from .._checks import at_least, vector
 from ..lists._places import prices_of
-from ..stochastic._arms import instance
 from ..stochastic.bernoulli import probabilities
 
 __all__ = ["Budget"]
 
 
 @register_environment("budget", source="Badanidiyuru et al. (2013)")
-class Budget:
+class Budget(BaseEnvironment):
     """Arms that spend a budget: ads that are paid for by the click, seats to be sold, and the like.
 
     Args:
@@ -67,7 +68,10 @@ class Budget:
             raise ValueError(f"budget must be at least 1, for an arm spends one unit at a time, got {budget}")
         if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
             raise ValueError("say how often each arm pays, means=[...], or how many arms to draw, n_arms=5")
-        pays, spends = _drawn(streams, n_arms) if means is None else _declared(streams, means, costs, len(budgets))
+        if means is None:
+            pays, spends = _drawn(streams, at_least("n_arms", n_arms, 1))
+        else:
+            pays, spends = _declared(means, costs, len(budgets))
         if len(spends) != len(budgets):
             raise ValueError(f"budget has {len(budgets)} entries, and costs are of {len(spends)} resources")
         worth = prices_of(prices, len(pays))
@@ -85,9 +89,6 @@ class Budget:
         value = self._pays * self._worth[:, None]
         plan = best_plan(value, self._spends, self._left / horizon)
         self._plan_pays = (plan * value).sum(axis=0)
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round: ``costs`` (D, B) is what it has spent."""
@@ -107,15 +108,12 @@ class Budget:
         """What is left of the budget; of several resources, of that with least."""
         return {"budget_left": self._left.min(axis=0)}
 
-    def bound(self) -> None:
-        """None is known of the form ``constant * log(t)``."""
-
 
 def _declared(
-    streams: Streams, means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
+    means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """How often each arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
-    pays = probabilities(instance(streams, {}, means=means))
+    pays = probabilities(vector("means", means)[:, None])
     if costs is None:
         if n > 1:
             raise ValueError(f"budget has {n} entries: say what the arms spend of each, costs=[[...], [...]]")
@@ -127,10 +125,8 @@ def _declared(
     return pays, spends[..., None]
 
 
-def _drawn(streams: Streams, n_arms: int | None) -> tuple[FloatArray, FloatArray]:
+def _drawn(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
     """Random arms, (K, B) and (1, K, B): costs grow with the square of the means, and the best one costs most."""
-    if n_arms is None or n_arms < 1:
-        raise ValueError(f"n_arms must be at least 1, got {n_arms}")
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
     pays = 0.1 + 0.8 * first
     spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)

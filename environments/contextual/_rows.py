@@ -8,6 +8,8 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
+from .._base import FromTable
+
 __all__ = ["DrawnRows", "context_of", "show_rows"]
 
 
@@ -30,7 +32,7 @@ def context_of(features: FloatArray) -> Context:
     )
 
 
-class DrawnRows:
+class DrawnRows(FromTable):
     """Each round draws one of n rows, uniformly and with replacement, and shows its features (n, d), if there are any.
 
     Attributes:
@@ -48,6 +50,3 @@ class DrawnRows:
             return None
         show_rows(self._features, self.row, self._context)
         return self._context
-
-    def bound(self) -> None:
-        """None is known."""

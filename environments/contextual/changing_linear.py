@@ -25,7 +25,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
 
-from .linear import Law, Linear, longest, table, to_sphere
+from .._checks import at_least, matrix
+from .linear import Law, Linear, longest, to_sphere
 
 __all__ = ["ChangingLinear"]
 
@@ -70,9 +71,8 @@ class ChangingLinear(Linear):
     ) -> None:
         if not starts or starts[0] != 1 or any(b <= a for a, b in pairwise(starts)):
             raise ValueError(f"starts must be increasing rounds, the first one 1, got {list(starts)}")
-        if not 0.0 <= drift < math.inf:
-            raise ValueError(f"drift must be at least 0 and finite, got {drift:g}")
-        thetas = None if parameters is None else table(parameters, "parameters")
+        at_least("drift", drift, 0)
+        thetas = None if parameters is None else matrix("parameters", parameters)
         if thetas is not None and len(thetas) != len(starts):
             raise ValueError(f"parameters must be {len(starts)} lists, one for each of starts, got {len(thetas)}")
         if thetas is not None and (shared or drift):

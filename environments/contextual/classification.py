@@ -18,7 +18,6 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import with_digest
 
 from ._data import labelled
 from ._rows import DrawnRows
@@ -42,9 +41,7 @@ class Classification(DrawnRows):
     """
 
     examples = ({"data": "breast_cancer"},)
-
     later_parameters = ("decimal",)
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,

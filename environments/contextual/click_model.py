@@ -19,7 +19,6 @@ from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import with_digest
 
 from ._click_rates import features_of, fit_rates
 from ._clicks import click_log
@@ -56,7 +55,6 @@ class ClickModel(DrawnRows):
     examples = ({"data": "news_like"},)
     later_parameters = ("decimal",)
     note = "click_model: clicks are drawn with fitted rates. Intervals leave out the error of the fit."
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,
@@ -74,7 +72,7 @@ class ClickModel(DrawnRows):
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         if not log.clicks:
             raise ValueError(f"{data}: column '{reward}' has other values than 0 and 1, and the simulator draws clicks")
-        self.note = " ".join(filter(None, (self.note, log.note)))
+        self._add_to_note(log.note)
         super().__init__(streams, len(log.action), features_of(log))
         self._theta, self._noise = fit_rates(log), streams.reward
         self._rates, self._lane = np.empty((len(log.arms), streams.size)), np.arange(streams.size)

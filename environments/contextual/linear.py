@@ -30,6 +30,7 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from .._checks import at_least, implied, matrix
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import noise_levels
 
@@ -124,11 +125,14 @@ class Linear(Arms):
         link: Literal["identity", "logistic"] = "identity",
     ) -> None:
         self._law = features if isinstance(features, str) else None
-        rows = None if isinstance(features, str) else table(features, "features")
+        rows = None if isinstance(features, str) else matrix("features", features)
         if shared and (rows is not None or fixed):
             raise ValueError("shared features are drawn in every round: leave out features=[...] and fixed")
-        n_arms, d = _sizes(rows, n_arms, n_features)
-        self._shape = (d, 1 if shared else n_arms, streams.size)
+        if rows is not None:
+            n_arms = implied("n_arms", n_arms, rows.shape[0], "features")
+            n_features = implied("n_features", n_features, rows.shape[1], "features")
+        n_arms, d = at_least("n_arms", n_arms, 1), at_least("n_features", n_features, 1)
+        self._shared, self._shape = shared, (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
         levels = noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
@@ -146,19 +150,18 @@ class Linear(Arms):
             n_arms=n_arms,
             noise_sd=None if self.sd is None else self.sd.copy(),
             reward_range=(0.0, 1.0) if self.sd is None else None,
-            context=self._facts(rows, shared, None if self.sd is None else norm),
+            context=self._facts(rows, None if self.sd is None else norm),
         )
 
-    def _facts(self, rows: FloatArray | None, shared: bool, parameter_norm: float | None) -> Context:
-        norms = {"sphere": 1.0, "cube": 1.0, "gaussian": None}
+    def _facts(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:
         half = 1.0 / math.sqrt(self._shape[0])
         ranges = {"sphere": (-1.0, 1.0), "cube": (-half, half), "gaussian": None}
         fixed = None if not self._fixed else self._x.copy() if rows is None else rows.T[:, :, None].copy()
         return Context(
             n_features=self._shape[0],
-            per_arm=not shared,
+            per_arm=not self._shared,
             features=fixed,
-            feature_norm=longest(rows) if self._law is None and rows is not None else norms[self._law or ""],
+            feature_norm=longest(rows) if rows is not None else None if self._law == "gaussian" else 1.0,
             feature_range=None if self._law is None else ranges[self._law],
             parameter_norm=parameter_norm,
         )
@@ -185,46 +188,15 @@ class Linear(Arms):
         if not self._fixed:
             self._draw(self._context_stream, t)
             self._set_means()
-        return self._x if self.problem.context is None or self.problem.context.per_arm else self._x[:, 0]
+        return self._x[:, 0] if self._shared else self._x
 
     def bound(self) -> None:
         """None is known that holds for every instance."""
 
 
-def table(rows: Sequence[Sequence[float]], name: str, row_for: str = "arm", entry_for: str = "feature") -> FloatArray:
-    """Rows of equally many finite numbers, at least one of each, as an array."""
-    if len(rows) == 0:
-        raise ValueError(f"{name} is empty: give one list of numbers for each {row_for}")
-    for k, row in enumerate(rows):
-        if not isinstance(row, Sequence):
-            raise ValueError(f"{name}[{k}] is {row!r}, expected a list of numbers")
-        if len(row) == 0:
-            raise ValueError(f"{name}[{k}] is empty: there must be at least one {entry_for}")
-        if len(row) != len(rows[0]):
-            raise ValueError(f"{name}[{k}] has {len(row)} numbers, expected {len(rows[0])} like {name}[0]")
-        for i, value in enumerate(row):
-            if not math.isfinite(value):
-                raise ValueError(f"{name}[{k}][{i}] = {value:g} is not a finite number")
-    return np.array(rows, dtype=np.float64)
-
-
 def longest(vectors: FloatArray) -> float:
     """Length of the longest row."""
     return max(math.sqrt(math.fsum(x * x for x in row)) for row in vectors.tolist())
-
-
-def _sizes(rows: FloatArray | None, n_arms: int | None, n_features: int | None) -> tuple[int, int]:
-    """Numbers of arms and of features."""
-    if rows is not None:
-        for name, stated, implied in (("n_arms", n_arms, rows.shape[0]), ("n_features", n_features, rows.shape[1])):
-            if stated is not None and stated != implied:
-                raise ValueError(f"{name} is {stated} but features is a list of {implied}: leave {name} out")
-        return rows.shape[0], rows.shape[1]
-    if n_arms is None or n_arms < 1:
-        raise ValueError(f"n_arms must be at least 1, got {n_arms}")
-    if n_features is None or n_features < 1:
-        raise ValueError(f"n_features must be at least 1, got {n_features}")
-    return n_arms, n_features
 
 
 def _parameter(
@@ -236,8 +208,7 @@ def _parameter(
     norm: float,
 ) -> tuple[FloatArray, float]:
     """Theta of every lane, shape (d, 1, B), or (d, K, B) with one per arm; and the length of the longest."""
-    if not 0 <= norm < math.inf:
-        raise ValueError(f"parameter_norm must be at least 0 and finite, got {norm:g}")
+    at_least("parameter_norm", norm, 0)
     if parameter is None:
         n = n_arms if disjoint else 1
         theta = streams.instance.normals(0, d * n).reshape(d, n, streams.size)
@@ -246,7 +217,7 @@ def _parameter(
     per_arm = len(parameter) > 0 and isinstance(parameter[0], Sequence)
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")
-    rows = table(parameter if per_arm else [parameter], "parameter")  # type: ignore[arg-type, list-item]  # rows by the test above
+    rows = matrix("parameter", parameter if per_arm else [parameter])  # type: ignore[arg-type, list-item]  # rows by the test above
     if rows.shape != (n_arms if per_arm else 1, d):
         wanted = f"{n_arms} lists of {d} numbers" if per_arm else f"{d} numbers, one for each feature"
         got = f"{rows.shape[0]} lists of {rows.shape[1]}" if per_arm else f"{rows.shape[1]}"

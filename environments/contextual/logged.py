@@ -34,8 +34,8 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import with_digest
 
+from .._base import FromTable
 from ._click_rates import features_of, held_out_rates
 from ._clicks import click_log
 from ._replay import Replay
@@ -45,7 +45,7 @@ __all__ = ["Logged"]
 
 
 @register_environment("logged", source="Li et al. (2011), Alg. 2; Dudik et al. (2012)")
-class Logged:
+class Logged(FromTable):
     """A log of clicks, replayed by rejection.
 
     Args:
@@ -68,7 +68,6 @@ class Logged:
     note = (
         "logged: all replications replay one log. Intervals include its error, which more replications do not reduce."
     )
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,
@@ -84,7 +83,7 @@ class Logged:
     ) -> None:
         chosen = None if features is None else tuple(features)
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
-        self.note = " ".join(filter(None, (self.note, log.note)))
+        self._add_to_note(log.note)
         self._log, self._replay, size = log, Replay(log, streams), streams.size
         self._rates: FloatArray | None = None  # fitted when somebody plays: that takes a while
         self._refused, self._wants_alike = 0, False
@@ -164,6 +163,3 @@ class Logged:
             "reward": log.reward.copy(),
             "pscore": log.propensity.copy(),
         }
-
-    def bound(self) -> None:
-        """None is known."""

@@ -33,9 +33,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
 from bandits.registry import register_environment
 
+from .._checks import at_least, matrix, within
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import noise_levels
-from .linear import longest, table, to_sphere
+from .linear import longest, to_sphere
 
 __all__ = ["MisspecifiedLinear"]
 
@@ -75,12 +76,10 @@ class MisspecifiedLinear(Arms):
         adversary: Literal["random", "hide_best", "least_squares"] = "random",
         sd: float | Sequence[float] = 0.0,
     ) -> None:
-        if not 0.0 <= epsilon < np.inf:
-            raise ValueError(f"epsilon must be at least 0 and finite, got {epsilon:g}")
+        at_least("epsilon", epsilon, 0)
         self.features = _features(streams.seed, features, n_arms, n_features)
         d, n_arms, _ = self.features.shape
-        if not 1 <= sparsity <= d:
-            raise ValueError(f"sparsity must lie in 1..{d}, the number of features, got {sparsity}")
+        within("sparsity", sparsity, 1, d, "that is the number of features")
         size = streams.size
         self.theta = _sparse_directions(streams, d, sparsity)
         self.linear = np.empty((n_arms, size))
@@ -112,14 +111,11 @@ def _features(
     if features is not None:
         if n_arms is not None or n_features is not None:
             raise ValueError("features says how many arms and features there are: leave n_arms and n_features out")
-        rows = table(features, "features")
+        rows = matrix("features", features)
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
         return np.ascontiguousarray(rows.T[:, :, None])
-    for name, value in (("n_arms", n_arms), ("n_features", n_features)):
-        if value is None or value < 1:
-            raise ValueError(f"{name} must be at least 1, got {value}")
-    assert n_arms is not None and n_features is not None
+    n_arms, n_features = at_least("n_arms", n_arms, 1), at_least("n_features", n_features, 1)
     drawn = Streams(seed, 1, NOBODY).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
     to_sphere(drawn, 1.0, np.empty(1))
     return drawn

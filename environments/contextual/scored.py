@@ -20,7 +20,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import is_file, read_table, with_digest
+from bandits.tables.files import is_file, read_table
 from bandits.text.numbers import count_text
 
 from ._rows import DrawnRows, context_of
@@ -94,7 +94,6 @@ class Scored(DrawnRows):
 
     examples = ({"costs": [0.0, 0.02, 0.02, 0.1]},)
     later_parameters = ("decimal", "cost_weight")
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,
@@ -124,7 +123,7 @@ class Scored(DrawnRows):
         self._best, alone = self._values.max(axis=1), self._values.mean(axis=0)
         single = int(alone.argmax())
         best = f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round."
-        self.note = " ".join(filter(None, (table.note, best)))
+        self._add_to_note(table.note, best)
         self._single = np.full(streams.size, single)
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())

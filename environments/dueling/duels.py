@@ -29,6 +29,7 @@ from bandits.registry import register_environment
 from bandits.tables.files import with_digest
 from bandits.theory.best_arm import information_needed
 
+from .._checks import at_least, matrix, vector
 from ..stochastic._arms import Arms
 from ._votes import ratings_of_votes
 
@@ -64,8 +65,8 @@ def information(wins: FloatArray) -> FloatArray:
 
 def dueling_bound(wins: FloatArray, winner: int) -> float:
     """Regret per log T of one instance (K, K); infinite if another option is as good as the best."""
-    gap, known = wins[winner] - 0.5, information(wins)
-    cost = np.divide(gap[:, None] + gap, 2 * known, out=np.full_like(known, np.inf), where=known > 0)
+    gap, evidence = wins[winner] - 0.5, information(wins)
+    cost = np.divide(gap[:, None] + gap, 2 * evidence, out=np.full_like(evidence, np.inf), where=evidence > 0)
     return float(np.delete(cost.min(axis=1), winner).sum())
 
 
@@ -122,9 +123,9 @@ class Duels(Arms):
         if wins is not None:
             self.wins = _probabilities(wins)
         elif ratings is not None:
-            self.wins = wins_by_rating(_finite(ratings)[:, None])
+            self.wins = wins_by_rating(vector("ratings", ratings, "option")[:, None])
         else:
-            self.wins = wins_by_rating(_drawn(streams, n_options or 0, spread))
+            self.wins = wins_by_rating(_drawn(streams, at_least("n_options", n_options, 1), spread))
         k = len(self.wins)
         self.winner = condorcet_winner(self.wins)
         if (self.winner < 0).any():
@@ -153,34 +154,22 @@ class Duels(Arms):
 
 
 def _drawn(streams: Streams, n_options: int, spread: float) -> FloatArray:
-    if n_options < 1:
-        raise ValueError(f"n_options must be at least 1, got {n_options}")
     if not 0 < spread <= 10_000:
         raise ValueError(f"spread is the standard deviation of Elo ratings, such as 100; got {spread:g}")
     return spread * streams.instance.normals(0, n_options)
 
 
-def _finite(ratings: Sequence[float]) -> FloatArray:
-    values = np.asarray(ratings, dtype=np.float64)
-    if values.ndim != 1 or not values.size or not np.isfinite(values).all():
-        raise ValueError(f"ratings must be a list of numbers, such as [1200, 1100]; got {ratings!r}")
-    return values
-
-
 def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
-    try:
-        matrix = np.asarray(wins, dtype=np.float64)
-    except ValueError:  # rows of different length
-        matrix = np.empty(0)
-    if matrix.ndim != 2 or not matrix.size or matrix.shape[0] != matrix.shape[1]:
+    table = matrix("wins", wins, "option", "option")
+    if table.shape[0] != table.shape[1]:
         raise ValueError("wins needs a row and a column for each option, such as [[0.5, 0.7], [0.3, 0.5]]")
-    if not ((matrix >= 0) & (matrix <= 1)).all():
+    if not ((table >= 0) & (table <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
-    wrong = np.argwhere(np.abs(matrix + matrix.T - 1) > 1e-6)  # float32 will do
+    wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # float32 will do
     if len(wrong):
         i, j = wrong[0]
         raise ValueError(
-            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {matrix[i, j]:g} and {matrix[j, i]:g}"
+            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {table[i, j]:g} and {table[j, i]:g}"
             + (": an option wins half of the comparisons with itself" if i == j else "")
         )
-    return matrix[:, :, None]
+    return table[:, :, None]

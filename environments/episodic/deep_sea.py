@@ -19,6 +19,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
+from .._checks import within
 from .mdp import MDP
 
 __all__ = ["DeepSea"]
@@ -36,8 +37,7 @@ class DeepSea(MDP):
     examples = ({"size": 3},)
 
     def __init__(self, streams: Streams, *, size: int = 10, shuffled: bool = True) -> None:
-        if not 2 <= size <= 50:
-            raise ValueError(f"size must be from 2 to 50, got {size}")
+        within("size", size, 2, 50)
         cells = size * size
         right = np.ones(cells, dtype=np.int64)
         if shuffled:

@@ -10,8 +10,8 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -19,6 +19,9 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
+
+from .._base import BaseEnvironment
+from .._checks import at_least
 
 __all__ = ["MDP", "best_values"]
 
@@ -56,7 +59,7 @@ def move(
 
 
 @register_environment("mdp", source="Bellman (1957)")
-class MDP:
+class MDP(BaseEnvironment):
     """A Markov decision process: actions earn rewards of 0 or 1, and change the state of the next round.
 
     Args:
@@ -65,7 +68,7 @@ class MDP:
         episode: Rounds of an episode. Each episode begins in state 0.
     """
 
-    examples: tuple[dict[str, object], ...] = (
+    examples: ClassVar[Sequence[Mapping[str, Any]]] = (
         {"transitions": [[[0.5, 0.5], [0.1, 0.9]], [[0.8, 0.2], [0.3, 0.7]]], "rewards": [[0.4, 0.1], [0.9, 0.8]]},
         {"transitions": [[[0.5, 0.5]], [[0.8, 0.2]]], "rewards": [[0.3], [0.6]], "episode": 3},
     )
@@ -79,8 +82,7 @@ class MDP:
         episode: int = 10,
     ) -> None:
         moves, means = _checked(transitions, rewards)
-        if episode < 1:
-            raise ValueError(f"episode must be at least 1 round, got {episode}")
+        at_least("episode", episode, 1)
         n_states, n_arms = means.shape
         values = best_values(moves, means, episode)
         self._streams, self._means, self._reached = streams, means, moves.cumsum(axis=2)
@@ -113,9 +115,6 @@ class MDP:
         """For the oracle: what the best policy does, shape (B,)."""
         best: IntArray = self._best[self._round(t), self._state]
         return best
-
-    def bound(self) -> None:
-        """None is known."""
 
     def _round(self, t: int) -> int:
         """Round of the episode, from 0."""

@@ -18,6 +18,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
+from .._checks import at_least
 from .mdp import MDP
 
 __all__ = ["RiverSwim", "river"]
@@ -48,7 +49,5 @@ class RiverSwim(MDP):
     examples = ({"n_states": 3, "episode": 5},)
 
     def __init__(self, streams: Streams, *, n_states: int = 6, episode: int = 20) -> None:
-        if n_states < 3:
-            raise ValueError(f"n_states must be at least 3, got {n_states}")
-        transitions, rewards = river(n_states)
+        transitions, rewards = river(at_least("n_states", n_states, 3))
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)

@@ -14,8 +14,8 @@ References:
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Sequence
-from typing import Any, Literal, NamedTuple
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ClassVar, Literal, NamedTuple
 
 import numpy as np
 
@@ -23,6 +23,9 @@ from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
+
+from .._base import BaseEnvironment
+from .._checks import at_least
 
 __all__ = ["BlackBox", "register_function"]
 
@@ -78,7 +81,7 @@ FUNCTIONS = {
 }
 
 
-class Minimised:
+class Minimised(BaseEnvironment):
     """A function to minimise.
 
     Args:
@@ -86,11 +89,10 @@ class Minimised:
         sd: Standard deviation of the noise.
     """
 
-    examples: tuple[dict[str, Any], ...] = ({},)
+    examples: ClassVar[Sequence[Mapping[str, Any]]] = ({},)
 
     def __init__(self, streams: Streams, function: Function, sd: float) -> None:
-        if not 0 <= sd < np.inf:
-            raise ValueError(f"sd must be at least 0 and finite, got {sd}")
+        at_least("sd", sd, 0)
         best = "lowest" if function.best is None else "simple_regret"
         self.note = f"What counts in the end is how good the best point is: --column {best}."
         self._function, self._sd, self._noise, size = function, sd, streams.reward, streams.size
@@ -105,9 +107,6 @@ class Minimised:
     def watch(self, agent: Any) -> None:
         """Learn whose array ``point`` says what to evaluate."""
         self._agent = agent
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Evaluate the points."""
@@ -125,9 +124,6 @@ class Minimised:
         if self._function.best is not None:
             return {"lowest": self._lowest, "simple_regret": self._gap}
         return {"lowest": self._lowest, **dict(zip(self._function.box, self._best, strict=True))}
-
-    def bound(self) -> None:
-        """None is known."""
 
 
 @register_environment("black_box", source="Dixon and Szego (1978)")

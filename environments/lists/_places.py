@@ -6,12 +6,46 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits.numerics.streams import Stream
-from bandits.protocol import Bound, FloatArray, IntArray
+from bandits.numerics.streams import Stream, Streams
+from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 
-from ..stochastic.bernoulli import bernoulli_lai_robbins
+from .._base import BaseEnvironment
+from ..stochastic._arms import instance
+from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, probabilities
 
-__all__ = ["at_places", "information_terms", "multiple_plays_bound", "prices_of", "uniforms_of_places"]
+__all__ = [
+    "Lists",
+    "at_places",
+    "bernoulli_means",
+    "information_terms",
+    "multiple_plays_bound",
+    "prices_of",
+    "uniforms_of_places",
+]
+
+
+class Lists(BaseEnvironment):
+    """An environment whose action is a list of arms. Its constructor sets the best list and its mean reward."""
+
+    _best: IntArray  # (M, B)
+    _most: FloatArray  # (B,)
+
+    def best_action(self, t: int) -> IntArray:
+        """For the oracle: the best list, (M, B)."""
+        return self._best
+
+    def _feedback(self, action: IntArray, mean: FloatArray, reward: FloatArray, shown: FloatArray) -> Feedback:
+        """Of a list (M, B) with this mean reward (B,), whose places have ``shown`` this (M, B)."""
+        shown[action < 0] = np.nan  # nobody sees an empty place
+        return Feedback(reward, np.maximum(self._most - mean, 0.0), shown)  # rounding depends on the order
+
+
+def bernoulli_means(
+    streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, called: str = "means"
+) -> FloatArray:
+    """Probabilities (K, B) from a list, which errors know as ``called``, or from a prior of `bernoulli`."""
+    values = probabilities(instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, called=called))
+    return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
 
 def at_places(values: FloatArray, action: IntArray) -> FloatArray:

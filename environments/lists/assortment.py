@@ -20,15 +20,16 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.assortment import best_assortment
 
+from .._checks import within
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import PRIORS
-from ._places import at_places, prices_of
+from ._places import Lists, at_places, prices_of
 
 __all__ = ["Assortment"]
 
 
 @register_environment("assortment", source="Agrawal et al. (2019)")
-class Assortment:
+class Assortment(Lists):
     """Visitors who buy at most one of the articles that they see.
 
     Args:
@@ -55,8 +56,7 @@ class Assortment:
         values = instance(streams, PRIORS, means=attraction, n_arms=n_arms, prior=prior, called="attraction")
         if not ((values >= 0) & (values <= 1)).all():
             raise ValueError(f"attraction must be from 0 to 1, where to buy nothing has 1, got {[*(attraction or [])]}")
-        if not 1 <= n_places <= len(values):
-            raise ValueError(f"n_places must be from 1 to the {len(values)} articles there are, got {n_places}")
+        within("n_places", n_places, 1, len(values), "a list has different articles")
         worth = prices_of(prices, len(values), "article")
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices, self._noise = worth, streams.reward
@@ -75,20 +75,9 @@ class Assortment:
         total: FloatArray = (self._prices[action] * sold).sum(axis=0)  # the price at an empty place counts 0 times
         return total
 
-    def observe(self, t: int) -> None:
-        """There is no context."""
-
-    def best_action(self, t: int) -> IntArray:
-        """For the oracle: the articles that bring most together, (M, B)."""
-        return self._best
-
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a list (M, B): the reward is the price of what was bought, and ``observations`` has a 1 there."""
         chance = self._chances(action)
         up_to, draw = np.cumsum(chance, axis=0), self._noise.uniform(t)
         bought = ((draw < up_to) & (draw >= up_to - chance)).astype(np.float64)
-        regret = np.maximum(self._most - self._brings(action, chance), 0.0)  # rounding depends on the order
-        return Feedback(self._brings(action, bought), regret, np.where(action >= 0, bought, np.nan))
-
-    def bound(self) -> None:
-        """None is known of the form ``constant * log(t)``."""
+        return self._feedback(action, self._brings(action, chance), self._brings(action, bought), bought)

@@ -24,8 +24,8 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import with_digest
 
+from .._base import FromTable
 from ..contextual._replay import Replay
 from ._pages import LIMITS, page_log
 
@@ -33,7 +33,7 @@ __all__ = ["LoggedPages"]
 
 
 @register_environment("logged_pages", source="Li et al. (2018), item-position model")
-class LoggedPages:
+class LoggedPages(FromTable):
     """A log of pages with several places, replayed by rejection.
 
     Args:
@@ -54,7 +54,6 @@ class LoggedPages:
         "logged_pages: all replications replay one log. Intervals include its error, which more replications do not "
         f"reduce. {LIMITS}"
     )
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,
@@ -69,15 +68,12 @@ class LoggedPages:
         decimal: str | None = None,
     ) -> None:
         self._log = log = page_log(data, action, reward, propensity, position, digest, decimal)
-        self.note = " ".join(filter(None, (self.note, log.arms.note)))
+        self._add_to_note(log.arms.note)
         n_places, n_arms = len(log.places), len(log.arms.arms)
         self._replays = [Replay(log.pairs, streams) for _ in range(n_places)]
         self._total, self._used = np.zeros((2, streams.size))
         self.most_rounds = log.rounds
         self.problem = Problem(n_arms=n_arms, n_places=n_places, reward_range=log.arms.reward_range)
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """What was seen of a list (M, B); the regret is NaN."""
@@ -106,6 +102,3 @@ class LoggedPages:
     def about(self) -> dict[str, Any]:
         """What the log holds, in plain data."""
         return self._log.about()
-
-    def bound(self) -> None:
-        """None is known."""

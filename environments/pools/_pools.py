@@ -49,8 +49,8 @@ def digits(seed: int) -> Pool:
     """Images of digits. The classifier has learnt from others, but has not seen some handwriting of three digits."""
     from scipy.spatial.distance import cdist
 
-    known = labelled("digits", None, None, False)
-    images, numbers = known.features, known.labels
+    dataset = labelled("digits", None, None, False)
+    images, numbers = dataset.features, dataset.labels
     stream = Streams(seed, 1).instance
     order = stream.permutation(1, len(numbers))[:, 0]
     unseen = np.zeros(len(numbers), dtype=np.bool_)

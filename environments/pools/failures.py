@@ -27,8 +27,10 @@ from bandits.labelling.patterns import groups_of, links_between
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import is_file, read_table, with_digest
+from bandits.tables.files import is_file, read_table
 
+from .._base import FromTable
+from .._checks import at_least
 from ._pools import digits, made
 
 __all__ = ["Failures"]
@@ -42,7 +44,7 @@ def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) 
 
 
 @register_environment("failures", source="Nguyen and Nguyen (2023)")
-class Failures:
+class Failures(FromTable):
     """Answers of a classifier, to be checked one by one, to find the kinds of input that it gets wrong.
 
     Args:
@@ -58,10 +60,8 @@ class Failures:
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
     """
 
-    examples: tuple[dict[str, Any], ...] = ({},)
+    examples = ({},)
     regret_unknown = True  # what counts is how many errors are found
-    note: str | None = None
-    resolve = staticmethod(with_digest)
 
     def __init__(
         self,
@@ -76,8 +76,7 @@ class Failures:
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        if neighbours < 1:
-            raise ValueError(f"neighbours must be at least 1, got {neighbours}")
+        at_least("neighbours", neighbours, 1)
         columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)
@@ -107,9 +106,6 @@ class Failures:
         """Items that were checked, (K, B)."""
         return self._checked
 
-    def observe(self, t: int) -> None:
-        """There is no context."""
-
     def step(self, t: int, action: IntArray) -> Feedback:
         """Check an item of each replication."""
         is_new_error = self.wrong[action, self._lane] & ~self._checked[action, self._lane]
@@ -123,6 +119,3 @@ class Failures:
             patterns = self.patterns[b % len(self.patterns)]
             n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
         return {"patterns": n_found}
-
-    def bound(self) -> None:
-        """None is known."""

@@ -25,7 +25,10 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, method
 from bandits.registry import register_environment
-from bandits.tables.files import is_file, read_table, with_digest
+from bandits.tables.files import is_file, read_table
+
+from .._base import FromTable
+from .._checks import at_least
 
 __all__ = ["Labels"]
 
@@ -64,7 +67,7 @@ def of_table(
 
 
 @register_environment("labels", source="Shimizu et al. (2024)")
-class Labels:
+class Labels(FromTable):
     """A pool of items whose labels are to be predicted from a few.
 
     Args:
@@ -80,7 +83,7 @@ class Labels:
 
     examples = ({"side": 8, "sd": 0.1},)
     regret_unknown = True  # there is nothing to gain by a label itself
-    resolve = staticmethod(with_digest)
+    note = "labels: rewards are the labels themselves. What counts is the error of the model: --column error."
 
     def __init__(
         self,
@@ -94,13 +97,11 @@ class Labels:
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        if not 0 <= sd < np.inf:
-            raise ValueError(f"sd must be at least 0 and finite, got {sd}")
-        self.note = "labels: rewards are the labels themselves. What counts is the error of the model: --column error."
+        at_least("sd", sd, 0)
         if is_file(data):
             names = None if features is None else tuple(features)
             items, self._labels, more = of_table(data, label, names, digest, decimal)
-            self.note = " ".join(filter(None, (self.note, more)))
+            self._add_to_note(more)
         elif data == "spring" and side >= 1:
             items, self._labels = spring(side)
         else:
@@ -119,9 +120,6 @@ class Labels:
             raise UnsupportedProblem("predicts no labels: play leverage_sampling, or give it a method estimate()")
         self._agent = agent
 
-    def observe(self, t: int) -> None:
-        """There is no context."""
-
     def step(self, t: int, action: IntArray) -> Feedback:
         return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
 
@@ -131,6 +129,3 @@ class Labels:
             return {"error": self._unknown}
         off = self._agent.estimate() - self._labels[:, None]
         return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}
-
-    def bound(self) -> None:
-        """None is known."""

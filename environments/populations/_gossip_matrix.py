@@ -40,7 +40,7 @@ def gossip_matrix(
     if not isinstance(network, str):
         return _stochastic(network, bandit.size)
     if network in NETWORKS:
-        return _uniform(_edges(network, bandit, 0.3 if edge_probability is None else edge_probability, seed))
+        return _in_proportion(_edges(network, bandit, 0.3 if edge_probability is None else edge_probability, seed))
     raise ValueError(
         f"network must be {', '.join(NETWORKS)}, N lists of N numbers, or the name of a file, such as network.csv, "
         f"got '{network}'"
@@ -80,7 +80,7 @@ def _of_graph(graph: Any) -> list[list[float]]:
             if i != j and graph.has_edge(i, j):
                 parallel = graph[i][j].values() if getattr(graph, "is_multigraph", bool)() else [graph[i][j]]
                 weights[i, j] = sum(_weight(edge.get("weight", 1.0), i, j) for edge in parallel)
-    rows: list[list[float]] = _uniform(weights).tolist()
+    rows: list[list[float]] = _in_proportion(weights).tolist()
     return rows
 
 
@@ -107,10 +107,10 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
         raise ValueError(
             f"row {learner} of network sums to {total[learner]:.10g}, expected 1 (or all zeros if it asks nobody)"
         )
-    return _uniform(matrix)
+    return _in_proportion(matrix)
 
 
-def _uniform(weights: FloatArray) -> FloatArray:
+def _in_proportion(weights: FloatArray) -> FloatArray:
     """Rows in proportion to the weights, zero where they are."""
     total = weights.sum(axis=1, keepdims=True)
     shares: FloatArray = np.divide(weights, total, out=np.zeros_like(weights), where=total > 0)
@@ -162,9 +162,9 @@ def _random_graph(bandit: IntArray, edge_probability: float, seed: int) -> BoolA
 
 def reached(edges: BoolArray, sources: BoolArray) -> BoolArray:
     """Who hears, directly or through others, from one of the sources (n,): an edge leads from who asks to the asked."""
-    known = sources.copy()
+    heard = sources.copy()
     while True:
-        more = known | (edges & known[None, :]).any(axis=1)
-        if (more == known).all():
-            return known
-        known = more
+        more = heard | (edges & heard[None, :]).any(axis=1)
+        if (more == heard).all():
+            return heard
+        heard = more

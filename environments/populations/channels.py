@@ -21,15 +21,15 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ..lists._places import multiple_plays_bound, uniforms_of_places
-from ..stochastic._arms import instance
-from ..stochastic.bernoulli import PRIORS, probabilities
+from .._base import BaseEnvironment
+from .._checks import within
+from ..lists._places import bernoulli_means, multiple_plays_bound, uniforms_of_places
 
 __all__ = ["Channels"]
 
 
 @register_environment("channels", source="Besson and Kaufmann (2018)")
-class Channels:
+class Channels(BaseEnvironment):
     """Players who get nothing where they meet, such as radios that share channels.
 
     Args:
@@ -53,17 +53,12 @@ class Channels:
         n_arms: int | None = None,
         prior: str | None = None,
     ) -> None:
-        values = probabilities(instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior))
-        if not 1 <= n_players <= len(values):
-            raise ValueError(f"n_players must be from 1 to the {len(values)} arms there are, got {n_players}")
-        self.means = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
+        self.means = bernoulli_means(streams, means, n_arms, prior)
+        within("n_players", n_players, 1, len(self.means), "each needs an arm of its own")
         self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
         self._noise, self._draws = streams.reward, empty((n_players, streams.size))
         self.collisions = np.zeros((n_players, streams.size))
-        self.problem = Problem(n_arms=len(values), n_learners=n_players, reward_range=(0.0, 1.0))
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
+        self.problem = Problem(n_arms=len(self.means), n_learners=n_players, reward_range=(0.0, 1.0))
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play the arms (N, B) of all players; ``observations`` is 1 where one has met another."""

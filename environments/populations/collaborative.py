@@ -19,7 +19,6 @@ References:
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 from typing import Any, Literal
 
@@ -33,7 +32,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ..contextual.linear import table
+from .._base import BaseEnvironment
+from .._checks import at_least, implied, matrix
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
 from ._gossip_matrix import gossip_matrix, reached, resolve
@@ -93,7 +93,7 @@ def take_gaps(gaps: FloatArray, bandit: IntArray, action: IntArray, regret: Floa
 
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
-class Collaborative:
+class Collaborative(BaseEnvironment):
     """N learners on M bandits who gossip about arms.
 
     Args:
@@ -140,7 +140,6 @@ class Collaborative:
             "peers": 2,
         },
     )
-
     resolve = staticmethod(resolve)
 
     def __init__(
@@ -165,11 +164,15 @@ class Collaborative:
     ) -> None:
         self.means = _means(means, n_bandits, n_arms, rewards)
         self.bandit = _assignment(assignment, n_learners, self.means.shape[0])
-        if not 0 <= sd < math.inf:
-            raise ValueError(f"sd must be at least 0 and finite, got {sd}")
-        _check_faults(n_learners, delay, loss, budget, away, splits)
-        if peers is not None and peers < 1:
-            raise ValueError(f"peers must be at least 1, a learner alone, got {peers}")
+        at_least("sd", sd, 0)
+        at_least("delay", delay, 0)
+        if not 0 <= loss <= 1:
+            raise ValueError(f"loss must lie in [0, 1], got {loss}")
+        if budget is not None:
+            at_least("budget", budget, 0)
+        _check_periods(n_learners, away, splits)
+        if peers is not None:
+            at_least("peers", peers, 1)
         n_arms = self.means.shape[1]
         self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed)
         self.network = Network(
@@ -196,9 +199,6 @@ class Collaborative:
             network=self.network,
             design=Design(self.bandit, peers),
         )
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
@@ -240,16 +240,16 @@ class Collaborative:
         """Cumulative messages and bits of each learner, and whether it holds its bandit's best arm, each (N, B)."""
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
         if self._holds is not None:
-            held = [self._holds(np.argmax(tied, axis=1)) for tied in self._best_arms()]
+            held = [self._holds(arm) for arm in self._best_arms()]
             columns["holders"] = np.logical_or.reduce(held).astype(np.int64)
         return columns
 
-    def _best_arms(self) -> list[Any]:
-        """Each learner's best arms, the first of equals, the second, and so on: (N, K) with one True in a row."""
+    def _best_arms(self) -> list[IntArray]:
+        """Each learner's first best arm, its second, and so on, each (N,); who has fewer repeats the last."""
         tied = (self._gaps == 0.0)[self.bandit]
         rank = np.cumsum(tied, axis=1)
         last = tied.sum(axis=1)
-        return [tied & (rank == np.minimum(j + 1, last)[:, None]) for j in range(last.max())]
+        return [(rank == np.minimum(j + 1, last)[:, None]).argmax(axis=1) for j in range(last.max())]
 
     def remarks(self, agent: Any) -> list[str]:
         """Name the learners that a bandit's best arm cannot reach, and pass on what the agent remarks."""
@@ -322,10 +322,9 @@ def _means(
         if n_bandits < 1 or n_arms < n_bandits:
             raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), and that at least 1")
         return reference_means(n_bandits, n_arms)
-    rows = table(means, "means", "bandit", "arm")
-    for name, stated, implied in (("n_bandits", n_bandits, rows.shape[0]), ("n_arms", n_arms, rows.shape[1])):
-        if stated not in (None, implied):
-            raise ValueError(f"{name} is {stated} but means says {implied}: leave {name} out")
+    rows = matrix("means", means, "bandit", "arm")
+    implied("n_bandits", n_bandits, rows.shape[0], "means")
+    implied("n_arms", n_arms, rows.shape[1], "means")
     if rewards == "bernoulli":
         for m, k in np.argwhere((rows < 0) | (rows > 1)):
             raise ValueError(f"means[{m}][{k}] = {rows[m, k]:g}: the mean of a Bernoulli arm lies in [0, 1]")
@@ -349,20 +348,7 @@ def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: in
     return np.array(assignment, dtype=np.int64)
 
 
-def _check_faults(
-    n_learners: int,
-    delay: int,
-    loss: float,
-    budget: int | None,
-    away: Sequence[Sequence[int]],
-    splits: Sequence[Sequence[int]],
-) -> None:
-    if delay < 0:
-        raise ValueError(f"delay must be at least 0 rounds, got {delay}")
-    if not 0 <= loss <= 1:
-        raise ValueError(f"loss must lie in [0, 1], got {loss}")
-    if budget is not None and budget < 0:
-        raise ValueError(f"budget must be at least 0 messages, got {budget}")
+def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:
     for spell in away:
         if len(spell) != 3 or not (0 <= spell[0] < n_learners and 1 <= spell[1] <= spell[2]):
             raise ValueError(f"away lists [learner, first round, last round], got {list(spell)}")

@@ -15,6 +15,8 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray
 from bandits.tables.number_files import read_numbers
 
+from .._checks import implied, vector, within
+
 __all__ = ["Entry", "Graph", "Sigma", "instance", "n_nodes", "resolve"]
 
 Entry = float | str | None
@@ -39,14 +41,13 @@ def instance(
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
-    if not 0 <= draw < 2**32 - 1:
-        raise ValueError(f"draw must lie in 0..{2**32 - 2}, got {draw}")
+    within("draw", draw, 0, 2**32 - 2)
     if draw and means is not None and graph != "random":
         raise ValueError(f"draw={draw} numbers what is drawn, and nothing is: leave out means, or say graph='random'")
     if directed and (graph is None or isinstance(graph, str)):
         raise ValueError("directed says that a list of pairs is one of edges i -> j: give such a list for graph")
     rows = _rows(sigma)
-    mean = None if means is None else _finite(means)
+    mean = None if means is None else vector("means", means)
     k = _n_arms(rows if mean is None else mean, n_arms)
     drawn = Streams(_SEED, first=draw).instance
     mean = drawn.uniforms(_MEANS, k).ravel() if mean is None else mean
@@ -79,26 +80,13 @@ def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int)
     return levels
 
 
-def _n_arms(known: Sized | None, n_arms: int | None) -> int:
+def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
     """Number of arms, from what has an entry for each, if anything has."""
-    if known is not None:
-        if n_arms not in (None, len(known)):
-            raise ValueError(f"n_arms is {n_arms}, but means or sigma have {len(known)} entries: leave n_arms out")
-        return len(known)
+    if of_each is not None:
+        return implied("n_arms", n_arms, len(of_each), "means or sigma")
     if n_arms is None:
         raise ValueError("give means, or n_arms to have them drawn")
-    if not 1 <= n_arms <= 4096:
-        raise ValueError(f"n_arms must lie in 1..4096, got {n_arms}")
-    return n_arms
-
-
-def _finite(means: Sequence[float]) -> FloatArray:
-    values = np.asarray(means, dtype=np.float64)
-    if values.ndim != 1 or values.size == 0:
-        raise ValueError(f"means must be a list of numbers, one for each arm and at least one, got {means!r}")
-    for k in np.flatnonzero(~np.isfinite(values)):
-        raise ValueError(f"means[{k}] = {values[k]:g} is not a finite number")
-    return values
+    return within("n_arms", n_arms, 1, 4096)
 
 
 def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
@@ -209,9 +197,7 @@ def _edges(graph: Any, parameters: Mapping[str, Any]) -> list[list[int]]:
     if expected not in (None, n):
         raise ValueError(f"the graph has {n} nodes, but there are {expected} arms")
     pairs = {(int(edge[0]), int(edge[1])) for edge in graph.edges}
-    return [
-        list(pair) for pair in sorted(pairs if directed else {(min(p), max(p)) for p in pairs}) if pair[0] != pair[1]
-    ]
+    return [[i, j] for i, j in sorted(pairs if directed else {(min(p), max(p)) for p in pairs}) if i != j]
 
 
 def n_nodes(graph: Any, name: str, nodes: str) -> int:

@@ -29,6 +29,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
+from .._base import BaseEnvironment
 from ._sight import Graph, Sigma, instance, resolve
 
 __all__ = ["GaussianSideObservations"]
@@ -78,7 +79,7 @@ def play_round(
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
-class GaussianSideObservations:
+class GaussianSideObservations(BaseEnvironment):
     """Gaussian arms where playing one shows noisy values of others, with a known noise level for every pair.
 
     Agents know the noise levels, not the means. If every arm sees itself, agents for Gaussian rewards work unchanged.
@@ -139,9 +140,6 @@ class GaussianSideObservations:
         self.problem = Problem(
             n_arms=n_arms, noise_sd=own if np.isfinite(own).all() else None, observation_sd=self.sigma.copy()
         )
-
-    def observe(self, t: int) -> None:
-        """There is no context."""
 
     def step(self, t: int, action: IntArray) -> Feedback:
         out = self._feedback

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import inline, kernel
 from bandits.protocol import FloatArray, IntArray
 
@@ -188,7 +189,7 @@ class SorBatch:
 
     def __init__(self, points: int, tolerance: float, cap: int) -> None:
         self.tolerance, self.cap = tolerance, cap
-        self._scratch = _aligned(points + 2, (points + 2) * SLOTS), _aligned(4, points * SLOTS), _aligned(2, SLOTS)
+        self._scratch = empty((points + 2, (points + 2) * SLOTS)), empty((4, points * SLOTS)), empty((2, SLOTS))
 
     def count(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
         """Iterations of each system, and 1 where it was solved within the cap, else 0: int64 (K, B).
@@ -205,10 +206,3 @@ class SorBatch:
         """Least count of each lane, and the lowest row of omega that attains it: int64 (B,)."""
         cost, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
         return least, cost.argmin(axis=0)
-
-
-def _aligned(rows: int, columns: int) -> FloatArray:
-    """Room for a table whose rows, a multiple of 8 numbers, begin where a vector of 8 does: half as fast elsewhere."""
-    room = np.empty(rows * columns + 8)
-    skip = -room.ctypes.data % 64 // 8
-    return room[skip : skip + rows * columns].reshape(rows, columns)

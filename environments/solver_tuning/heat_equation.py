@@ -36,6 +36,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from .._base import BaseEnvironment
+from .._checks import within
 from ._heat import heat_costs
 from .relaxation import GRID, check_stopping
 
@@ -43,7 +45,7 @@ __all__ = ["HeatEquation"]
 
 
 @register_environment("heat_equation", source="Khodak, Chow, Balcan and Talwalkar (2024), heat equation")
-class HeatEquation:
+class HeatEquation(BaseEnvironment):
     """Time steps of the heat equation: an arm is an SSOR omega, its cost the iterations of conjugate gradients.
 
     Args:
@@ -71,15 +73,13 @@ class HeatEquation:
         tolerance: float = 1e-8,
         cap: int = 10_000,
     ) -> None:
-        if not 1 <= points <= 1000:
-            raise ValueError(f"points must lie in 1..1000, got {points}: a system has points^2 unknowns")
+        within("points", points, 1, 1000, "a system has points^2 unknowns")
         arms = np.asarray(omegas, dtype=np.float64)
         if arms.ndim != 1 or arms.size == 0 or not ((arms >= 0.0) & (arms < 2.0)).all():
             raise ValueError(f"omegas must be numbers in [0, 2), one for each arm and at least one, got {omegas!r}")
         if not 0.0 < dt < np.inf:
             raise ValueError(f"dt must be positive, got {dt:g}")
-        if not 0 <= offset <= 2**31:
-            raise ValueError(f"offset must lie in 0..2^31, got {offset}")
+        within("offset", offset, 0, 2**31)
         check_stopping(tolerance, cap)
         self._parameters = (points, tuple(arms.tolist()), float(dt), float(tolerance), cap)
         self._first = streams.instance.integers(0, offset + 1)
@@ -119,6 +119,3 @@ class HeatEquation:
     def log(self, t: int) -> dict[str, FloatArray]:
         """Columns ``plain_iterations``, ``golden_iterations`` and ``unsolved``, all totals."""
         return {"plain_iterations": self._plain, "golden_iterations": self._golden, "unsolved": self._unsolved}
-
-    def bound(self) -> None:
-        """No lower bound is known."""

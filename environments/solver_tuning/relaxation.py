@@ -39,6 +39,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from .._base import BaseEnvironment
+from .._checks import at_least, vector, within
 from ._sor import SorBatch
 from ._sor_theory import best_omega, jacobi_radius, sor_radius
 
@@ -75,12 +77,11 @@ def check_stopping(tolerance: float, cap: int) -> None:
     """Refuse a tolerance or a cap with which no solver can stop."""
     if not 0.0 < tolerance < 1.0:
         raise ValueError(f"tolerance must lie in (0, 1), got {tolerance:g}")
-    if not 1 <= cap <= 10**9:
-        raise ValueError(f"cap must lie in 1..10^9, got {cap}")
+    within("cap", cap, 1, 10**9)
 
 
 @register_environment("relaxation", source="Khodak, Chow, Balcan and Talwalkar (2024)")
-class Relaxation:
+class Relaxation(BaseEnvironment):
     """Linear systems solved by SOR: an arm is an omega, its cost the number of iterations.
 
     Args:
@@ -113,17 +114,13 @@ class Relaxation:
         tolerance: float = 1e-8,
         cap: int = 10_000,
     ) -> None:
-        if not 1 <= points <= 200:
-            raise ValueError(f"points must lie in 1..200, got {points}: a system has points^2 unknowns")
-        arms = np.asarray(omegas, dtype=np.float64)
-        if arms.ndim != 1 or arms.size == 0:
-            raise ValueError(f"omegas must be a list of numbers, one for each arm and at least one, got {omegas!r}")
+        within("points", points, 1, 200, "a system has points^2 unknowns")
+        arms = vector("omegas", omegas)
         for omega in arms:
             if not 0.0 < omega < 2.0:
                 raise ValueError(f"omega must lie in (0, 2), got {omega:g}: SOR diverges elsewhere")
         check_stopping(tolerance, cap)
-        if not 0.0 <= spread < np.inf:
-            raise ValueError(f"spread must be at least 0 and finite, got {spread:g}")
+        at_least("spread", spread, 0)
         least = 4.0 - 4.0 * float(np.cos(np.pi / (points + 1)))  # eigenvalue of A_0
         if not lowest + least > 1e-12:
             raise ValueError(
@@ -183,9 +180,6 @@ class Relaxation:
     def log(self, t: int) -> dict[str, FloatArray]:
         """Columns ``optimal_iterations``, the total cost of omega*(c), and ``unsolved``, systems that met the cap."""
         return {"optimal_iterations": self._optimal_iterations, "unsolved": self._unsolved}
-
-    def bound(self) -> None:
-        """No lower bound is known."""
 
     def _least(self) -> tuple[IntArray, IntArray]:
         """Least cost of the round on the grid, and the arm: computed once a round."""

@@ -156,7 +156,7 @@ REFUSED = {
     "directed triple": ({"graph": [[0, 1, 2]], "directed": True}, "each entry is a pair"),
     "directed by name": ({"graph": "star", "directed": True}, "directed says that a list of pairs"),
     "directed matrix": ({"sigma": SIGMA, "directed": True}, "directed says that a list of pairs"),
-    "another number of arms": ({"graph": "full", "n_arms": 4}, "n_arms is 4, but means or sigma have 3 entries"),
+    "another number of arms": ({"graph": "full", "n_arms": 4}, "n_arms is 4 .* 3"),
     "interval of a fixed graph": ({"graph": "full", "sigma": [0.5, 2]}, "sigma is a list of 2 numbers"),
     "row of levels": ({"sigma": [1, 2, 3]}, "sigma is a list of 3 numbers"),
     "nothing drawn": ({"graph": "full", "draw": 1}, "draw=1 numbers what is drawn"),

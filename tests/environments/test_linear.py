@@ -94,7 +94,7 @@ WRONG = [
     ({"n_features": 2}, "n_arms must be at least 1, got None"),
     ({"n_arms": 2, "n_features": 0}, "n_features must be at least 1, got 0"),
     ({"n_arms": 0, "n_features": 2}, "n_arms must be at least 1, got 0"),
-    ({"features": [[1.0, 2.0]], "n_features": 3}, "n_features is 3 but features is a list of 2"),
+    ({"features": [[1.0, 2.0]], "n_features": 3}, "n_features is 3 but features says 2"),
     ({"n_arms": 2, "n_features": 2, "parameter": [1.0]}, "parameter must be 2 numbers, one for each feature, got 1"),
     ({"n_arms": 2, "n_features": 2, "parameter": [[1.0, 0.0]]}, "parameter must be 2 lists of 2 numbers, got 1 lists"),
     ({"n_arms": 2, "n_features": 2, "parameter": [1.0, float("nan")]}, "parameter[0][1] = nan is not a finite number"),
@@ -106,7 +106,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("parameters", "message"), WRONG, ids=[message for _, message in WRONG])
-def test_a_wrong_instance_is_refused_with_the_place(parameters, message):
+def test_a_wrong_instance_is_refused_by_its_entry(parameters, message):
     with pytest.raises(BadParameter, match=re.escape(message)) as refusal:
         build(2, **parameters)
     assert "\n" not in str(refusal.value)

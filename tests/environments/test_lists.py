@@ -112,10 +112,10 @@ def test_below_the_first_click_nobody_looked():
 @pytest.mark.parametrize(
     ("name", "parameters", "message"),
     [
-        ("ranking", {**ARTICLES, "n_places": 5}, "n_places must be from 1 to the 4 articles there are, got 5"),
+        ("ranking", {**ARTICLES, "n_places": 5}, "n_places .*4, got 5"),
         ("ranking", {**ARTICLES, "looks": [1, 0.5]}, "looks belongs to clicks='anywhere', and here clicks is 'first'"),
         ("ranking", {**ANYWHERE, "looks": [0.5, 1]}, "looks must be 2 probabilities above 0, .* none larger"),
-        ("assortment", {**SHOP, "n_places": 5}, "n_places must be from 1 to the 4 articles there are, got 5"),
+        ("assortment", {**SHOP, "n_places": 5}, "n_places .*4, got 5"),
         (
             "assortment",
             {**SHOP, "prices": [1]},

@@ -68,7 +68,7 @@ def test_thirds_in_single_precision_are_probabilities():
         ({"transitions": [[[0.9]]], "rewards": [[0.5]]}, r"transitions\[0\]\[0\] must be probabilities with the sum 1"),
         ({"transitions": [[[1.0]]], "rewards": [[1.5]]}, r"rewards must lie in \[0, 1\]"),
         ({"transitions": [[[1.0]], []], "rewards": [[0.5], [0.5]]}, "as many entries for each state and action"),
-        ({"transitions": [[[1.0]]], "rewards": [[0.5]], "episode": 0}, "episode must be at least 1 round"),
+        ({"transitions": [[[1.0]]], "rewards": [[0.5]], "episode": 0}, "episode must be at least 1"),
     ],
 )
 def test_what_describes_no_process_is_refused(parameters, message):

@@ -127,7 +127,7 @@ def test_play_by_the_context_is_between_the_best_fixed_omega_and_hindsight():
     [
         ({"omegas": [1.0, 2.0]}, "omega must lie in \\(0, 2\\), got 2"),
         ({"omegas": [0.0]}, "omega must lie in"),
-        ({"omegas": []}, "omegas must be a list of numbers"),
+        ({"omegas": []}, "omegas is empty"),
         ({"points": 15}, "lowest: the shift -0.15 makes the 15 x 15 system singular or indefinite"),
         ({"points": 0}, "points must lie in 1..200"),
         ({"spread": -1.0}, "spread must be at least 0"),

@@ -1,0 +1,33 @@
+"""What environments have unless they say otherwise."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, ClassVar
+
+from bandits.protocol import Bound, FloatArray
+from bandits.tables.files import with_digest
+
+__all__ = ["BaseEnvironment", "FromTable"]
+
+
+class BaseEnvironment:
+    """An environment without a context, and without a known lower bound of the form ``constant * log(t)``."""
+
+    examples: ClassVar[Sequence[Mapping[str, Any]]]
+
+    def observe(self, t: int) -> FloatArray | None:
+        return None
+
+    def bound(self) -> Bound | None:
+        return None
+
+
+class FromTable(BaseEnvironment):
+    """An environment whose parameter ``data`` may be a file or a data frame; its ``digest`` is filled in."""
+
+    note: str | None = None
+    resolve = staticmethod(with_digest)
+
+    def _add_to_note(self, *sentences: str | None) -> None:
+        self.note = " ".join(filter(None, (self.note, *sentences))) or None
