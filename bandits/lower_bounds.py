@@ -9,7 +9,7 @@ from typing import Any
 from .errors import BadParameter
 from .text.numbers import number
 from .text.tables import Parts, TextTable
-from .theory.information_lp import lower_bound
+from .theory.information_lp import Kind, lower_bound
 
 __all__ = ["InstanceBound"]
 
@@ -20,20 +20,18 @@ class InstanceBound:
     """What ``bandits bound`` computes.
 
     Args:
-        means: Of the K arms.
+        means: Mean of each of the K arms.
         sigma: Standard deviation with which the arm of each row shows the arm of each column, shape (K, K).
         kind: One of `KINDS`.
         horizon: Rounds after which regret and plays are wanted, too.
 
     Raises:
-        BadParameter: The kind or an entry is wrong.
+        BadParameter: An entry is wrong.
     """
 
     def __init__(
-        self, means: Sequence[float], sigma: Sequence[Sequence[float]], kind: str, horizon: int | None
+        self, means: Sequence[float], sigma: Sequence[Sequence[float]], kind: Kind, horizon: int | None
     ) -> None:
-        if kind not in KINDS:
-            raise BadParameter(f"--program must be lp or graves_lai, got '{kind}'")
         self.means, self.horizon = means, horizon
         try:
             self.exact = lower_bound(means, sigma, "graves_lai")

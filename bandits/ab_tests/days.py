@@ -62,10 +62,10 @@ class Days:
 
     def _sums(self, codes: IntArray, values: FloatArray) -> FloatArray:
         """The sum of the values of each variant on each day, (K, days)."""
-        known, days = self.number >= 0, int(self.number.max()) + 1
-        cells = codes[known] * days + self.number[known]
+        dated, days = self.number >= 0, int(self.number.max()) + 1
+        cells = codes[dated] * days + self.number[dated]
         length = (int(codes.max()) + 1) * days
-        sums: FloatArray = np.bincount(cells, values[known], minlength=length).reshape(-1, days).astype(np.float64)
+        sums: FloatArray = np.bincount(cells, values[dated], minlength=length).reshape(-1, days).astype(np.float64)
         return sums
 
 

@@ -16,14 +16,13 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import numpy as np
-from scipy.special import ndtri
 
 from ..errors import BadParameter
-from ..statistics.groups import Difference, best_of, difference, interval, split_p, tail_of_each
+from ..statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ..tables.files import read_table
 from .outcomes import Outcomes, read_outcomes
 from .verdict import Variant, Verdict
-from .z_test import POWER, check_alpha
+from .z_test import check_alpha, times_as_many
 
 __all__ = ["abtest", "judge"]
 
@@ -97,7 +96,7 @@ def judge(
     more = None
     if rivals and not math.isnan(leads[rivals[0]].p):
         rival = max(rivals, key=lambda k: groups[k].mean)
-        more = _more_visitors(outcomes, first, rival, alpha)
+        more = _more_visitors(groups, groups[first], groups[rival], alpha)
     return Verdict(
         winner=None if rivals else outcomes.names[first],
         leader=outcomes.names[first],
@@ -124,16 +123,11 @@ def _shares(split: str | Sequence[float]) -> Sequence[float]:
         raise BadParameter(f"the planned split of the visitors is a text such as 90:10, got '{split}'") from None
 
 
-def _more_visitors(outcomes: Outcomes, first: int, rival: int, alpha: float) -> int | None:
-    """Visitors of all variants until the leader is told apart from a rival, if it is as far ahead as it looks.
-
-    The difference must be ``z_alpha + z_power`` standard errors, which shrink with the square root of the visitors.
-    """
-    groups = outcomes.groups
-    gap = groups[first].mean - groups[rival].mean
-    error = math.sqrt(sum(groups[k].spread ** 2 / groups[k].n for k in (first, rival)))
+def _more_visitors(groups: Sequence[Group], first: Group, rival: Group, alpha: float) -> int | None:
+    """Visitors of all variants until the leader is told apart from a rival, if it is as far ahead as it looks."""
+    gap, error = first.mean - rival.mean, math.sqrt(first.spread**2 / first.n + rival.spread**2 / rival.n)
     if gap <= 1e-9 * error:
         return None
-    needed = float(ndtri(POWER) - ndtri(tail_of_each(1 - alpha, len(groups))))
-    times = max((needed * error / gap) ** 2, 2.0)  # the test of rare conversions asks for more than the normal law
+    times = times_as_many(gap, error, tail_of_each(1 - alpha, len(groups)))
+    times = max(times, 2.0)  # the test of rare conversions asks for more than the normal law
     return math.ceil(sum(group.n for group in groups) * (times - 1))

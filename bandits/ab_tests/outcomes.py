@@ -120,11 +120,11 @@ def _ask_what_a_row_is(rows: Rows, variants: int) -> None:
 
 
 def _add_totals(
-    rows: Rows, names: tuple[str, ...], codes: IntArray, counts: FloatArray
+    rows: Rows, names: tuple[str, ...], codes: IntArray, of_rows: FloatArray
 ) -> tuple[FloatArray, tuple[Group, ...], str | None]:
     """What came of the visitors of each row, the groups, and the unit, of a table with numbers of visitors."""
-    file, visitors = rows.table.name, np.bincount(codes, counts)
-    if (counts % 1 != 0).any() or visitors.min() < 1:
+    file, visitors = rows.table.name, np.bincount(codes, of_rows)
+    if (of_rows % 1 != 0).any() or visitors.min() < 1:
         raise BadParameter(
             f"{file}: column '{rows.columns['visitors']}' must hold how many visitors each variant had, at least 1"
         )
@@ -139,9 +139,9 @@ def _add_totals(
     if "conversions" in rows.columns:
         yes = rows.numbers("conversions")
         if len(codes) == 2 * len(names) and set(yes) == {0, 1} and (np.bincount(codes, yes) == 1).all():
-            yes = yes * counts  # a row for those who converted, and one for the others
+            yes = yes * of_rows  # a row for those who converted, and one for the others
     else:
-        yes = np.round(_shares(rows) * counts)
+        yes = np.round(_shares(rows) * of_rows)
     converted = np.bincount(codes, yes)
     if (converted > visitors).any():
         k = int((converted > visitors).argmax())
@@ -226,8 +226,8 @@ def _tell_revenue(rows: Rows, names: tuple[str, ...], codes: IntArray, visitors:
         means = np.bincount(codes, rows.numbers("revenue", empty_is_0=True)) / np.bincount(codes, visitors)
     except BadParameter:  # it is not needed
         return
-    known = "visitors" not in rows.columns or "squares" in rows.columns
-    rest = f"--columns revenue={name} judges by it" if known else "totals do not show whether that is chance"
+    has_spread = "visitors" not in rows.columns or "squares" in rows.columns
+    rest = f"--columns revenue={name} judges by it" if has_spread else "totals do not show whether that is chance"
     amounts = ", ".join(f"{mean:.4g} with {variant}" for variant, mean in zip(names, means, strict=True))
     rows.notes.append(f"{name} per visitor: {amounts}; {rest}")
 

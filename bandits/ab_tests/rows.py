@@ -38,8 +38,8 @@ class Rows:
 
     def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
         """A column as numbers."""
-        name, counts = self.columns[role], role in ("visitors", "conversions")
-        values = self.table.numbers(name, "results", whole=counts, empty=0.0 if empty_is_0 else None)
+        name, whole = self.columns[role], role in ("visitors", "conversions")
+        values = self.table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
         if empty := int(self.column(role).isna().sum()):
             self.notes.append(f"counted {count(empty, 'empty cell')} of '{name}' as 0")
         if role in ("visitors", "conversions", "rate", "squares") and values.size and values.min() < 0:

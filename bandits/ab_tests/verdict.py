@@ -11,7 +11,7 @@ from ..text.numbers import for_json, rounded_up
 from ..text.tables import Parts, TextTable
 from ..text.wording import MOST_NAMED, count, listed, some
 
-__all__ = ["Variant", "Verdict"]
+__all__ = ["Variant", "Verdict", "p_text"]
 
 LEAST_P = 0.001  # below this p-value, visitors were not split as planned
 MOST_TIMES = 20  # as many visitors again as there were: nobody waits so long
@@ -109,7 +109,7 @@ def _table(verdict: Verdict) -> TextTable:
             _mean_text(verdict, variant),
             _range_text(verdict, variant),
             "" if variant.p is None else _lead_text(verdict, variant),
-            "" if variant.p is None else _p_text(variant.p).removeprefix("p = ").removeprefix("p "),
+            "" if variant.p is None else p_text(variant.p).removeprefix("p = ").removeprefix("p "),
             _chance_text(variant.chance),
             _risk_text(variant),
         ]
@@ -137,14 +137,14 @@ def _in_words(verdict: Verdict) -> list[str]:
     beaten = [variant for variant in others if variant not in rivals]
     weakest = max((variant.p or 0.0 for variant in beaten), default=1.0)
     if not rivals:
-        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({_p_text(weakest)}).")
+        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({p_text(weakest)}).")
         return [*lines, _gain_line(verdict, best, others[0])]
     least = min(variant.p or 0.0 for variant in rivals)
     more = " or more" * (len(rivals) > 1 and least < 0.99)
     tied = [best, *rivals]
-    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({_p_text(least)}{more}).")
+    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({p_text(least)}{more}).")
     if beaten:
-        lines.append(f"{best.name} is better than {_names(beaten)} ({_p_text(weakest)}).")
+        lines.append(f"{best.name} is better than {_names(beaten)} ({p_text(weakest)}).")
     lines.append(
         f"{best.name} is the best with a probability of {_chance_text(best.chance)}. Showing it to everybody risks "
         f"{_risk_text(best)} {verdict.unit or 'conversions'} per 1,000 visitors."
@@ -208,7 +208,7 @@ def _split_line(verdict: Verdict) -> str:
             f"if not, {check}."
         )
     planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
-    return f"Visitors were not split {planned}: {seen} ({_p_text(verdict.split_p)}). First {check}."
+    return f"Visitors were not split {planned}: {seen} ({p_text(verdict.split_p)}). First {check}."
 
 
 def _usual_share(share: float) -> int:
@@ -272,6 +272,6 @@ def _chance_text(chance: float) -> str:
     return f"{100 * chance:.{0 if 0.01 <= chance <= 0.99 else 1}f} %"
 
 
-def _p_text(p: float) -> str:
+def p_text(p: float) -> str:
     """A p-value without powers of ten."""
     return "p < 0.0001" if p < 0.0001 else f"p = {p:.2g}"

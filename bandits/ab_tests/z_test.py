@@ -18,12 +18,12 @@ from __future__ import annotations
 import math
 
 import numpy as np
-from scipy import optimize, stats
+from scipy.special import ndtri
 
 from ..errors import BadParameter
 from ..numerics.arrays import FloatArray, IntArray
 
-__all__ = ["POWER", "always_valid", "check_alpha", "group_sequential", "visitors_needed", "z_scores"]
+__all__ = ["always_valid", "check_alpha", "group_sequential", "times_as_many", "visitors_needed", "z_scores"]
 
 POWER = 0.8  # with which a test of the length that we name finds a difference
 
@@ -39,8 +39,8 @@ def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
     pooled = (conversions[1:] + conversions[0]) / np.maximum(visitors[1:] + visitors[0], 1)
     rates = conversions / np.maximum(visitors, 1)
     spread = np.sqrt(pooled * (1 - pooled) * (1 / np.maximum(visitors[1:], 1) + 1 / np.maximum(visitors[0], 1)))
-    known = (visitors[1:] > 0) & (visitors[0] > 0) & (spread > 0)
-    z: FloatArray = np.where(known, (rates[1:] - rates[0]) / np.where(known, spread, 1.0), 0.0)
+    defined = (visitors[1:] > 0) & (visitors[0] > 0) & (spread > 0)
+    z: FloatArray = np.where(defined, (rates[1:] - rates[0]) / np.where(defined, spread, 1.0), 0.0)
     return z
 
 
@@ -49,9 +49,17 @@ def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
     if first == second:
         return math.inf
     mean = (first + second) / 2
-    bar = stats.norm.isf(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
-    spread = stats.norm.ppf(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
+    bar = -ndtri(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
+    spread = ndtri(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
     return float(((bar + spread) / (first - second)) ** 2)
+
+
+def times_as_many(gap: float, error: float, tail: float) -> float:
+    """How many times as many visitors find a difference with a power of 80 %; infinite if there is none.
+
+    It must be ``z_tail + z_power`` standard errors, which shrink with the square root of the visitors.
+    """
+    return float((ndtri(POWER) - ndtri(tail)) * error / gap) ** 2 if gap > 0 else math.inf
 
 
 def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
@@ -61,18 +69,22 @@ def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
         looks: Share of the visitors seen at each look, increasing to 1.
         alpha: Chance of a false alarm.
     """
+    from scipy.optimize import brentq
+
     rule = np.polynomial.legendre.leggauss(200)
-    c = optimize.brentq(lambda c: _stays(c, looks, *rule) - (1 - alpha), 0.1, 10.0, xtol=1e-7)
+    c = brentq(lambda c: _stays(c, looks, *rule) - (1 - alpha), 0.1, 10.0, xtol=1e-7)
     limits = np.round(c / np.sqrt(looks), 5)  # so that every machine decides alike
     return np.asarray(limits, dtype=np.float64)
 
 
 def _stays(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
     """Probability that a Brownian motion lies within [-c, c] at all of these times."""
+    from scipy.stats import norm  # takes a second to import, and only plans need it
+
     positions, weights = c * nodes, c * weights
-    density = stats.norm.pdf(positions, scale=math.sqrt(looks[0]))
+    density = norm.pdf(positions, scale=math.sqrt(looks[0]))
     for wait in np.diff(looks):
-        density = stats.norm.pdf(positions[:, None] - positions, scale=math.sqrt(wait)) @ (weights * density)
+        density = norm.pdf(positions[:, None] - positions, scale=math.sqrt(wait)) @ (weights * density)
     return float(weights @ density)
 
 

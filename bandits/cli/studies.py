@@ -249,7 +249,7 @@ def bound(
     ],
     horizon: Annotated[int | None, Option(min=1, help="Also print the bound after this many rounds.")] = None,
     program: Annotated[
-        str, Option(help="lp or graves_lai. They differ only if playing the best arm does not show its reward.")
+        Literal["lp", "graves_lai"], Option(help="They differ only if playing the best arm does not show its reward.")
     ] = "lp",
     as_json: AsJson = False,
 ) -> None:

@@ -7,16 +7,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from scipy.special import ndtri
-
+from ..ab_tests.verdict import p_text
+from ..ab_tests.z_test import times_as_many
 from ..statistics.groups import Group, difference, interval
-from ..text.wording import some
-from .pages import page_of, page_words
-from .phrases import Unit, longer, p_text
+from ..text.wording import listed, some
+from .phrases import Unit, longer
 
 __all__ = ["ArmComparison", "called", "compare_arms"]
 
-POWER = 0.84  # with which a longer log would show a difference: the normal quantile of 80 %
+Row = Mapping[str, Any]
+
+LEVEL = 0.95  # of the intervals, and of calling an arm better
 
 
 @dataclass(frozen=True)
@@ -46,21 +47,14 @@ class ArmComparison:
         return self.page or self.rows[0]
 
 
-def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmComparison:
-    """Compare the arms of a log.
-
-    Args:
-        about: What `Logged.about` or `LoggedPages.about` says of the log.
-        level: Confidence level of the intervals, and of calling an arm better.
-    """
+def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
+    """Compare the arms of a log, of which `Logged.about` or `LoggedPages.about` says this."""
     arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
-    groups = [Group(arm["counts_as"], arm["mean"], arm["sd"]) for arm in arms]
-    rows: list[dict[str, Any]] = []
-    best = groups[: len(about["by_place"]) if "by_place" in about else 1]
-    for arm, group in zip(arms, groups, strict=True):
-        low, high = interval(group, level)
-        others = [difference(group, other, level, groups=len(groups)).p for other in best if len(rows) >= len(best)]
-        p = math.nan if not others or any(map(math.isnan, others)) else max(others)
+    groups, n_best = [_group(arm) for arm in arms], len(about["by_place"]) if "by_place" in about else 1
+    rows = []
+    for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
+        low, high = interval(group, LEVEL)
+        p = [difference(group, best, LEVEL, groups=len(groups)).p for best in groups[:n_best] if k >= n_best]
         rows.append(
             {
                 "arm": called(arm["arm"], about["action"]),
@@ -68,22 +62,22 @@ def compare_arms(about: Mapping[str, Any], level: float = 0.95) -> ArmComparison
                 "per_1000": 1000 * group.mean,
                 "low": 1000 * low,
                 "high": 1000 * high,
-                "p": None if math.isnan(p) else p,
+                "p": None if any(map(math.isnan, p)) else max(p, default=None),
             }
         )
-    worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - level]
-    decided = len(worse) == len(rows) - len(best)
-    if "by_place" in about:
-        words = page_words(about, rows, worse, level)
-        return ArmComparison(tuple(rows), decided, bool(worse), words, page_of(rows[: len(best)]))
-    unit = Unit(about["clicks"] is not None)
-    if decided:
-        words = _winner(rows, unit, 1000 * about["mean"])
+    worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
+    decided, page = len(worse) == len(rows) - n_best, _together(rows[:n_best]) if "by_place" in about else None
+    unit, shown = Unit(about["clicks"] is not None), 1000 * about["mean"]
+    if page is not None:
+        words = f"{_best_page(page, rows[n_best:], worse, unit, shown, n_best)} {_best_place(about, unit)}"
+    elif decided:
+        words = _winner(rows, unit, shown)
     else:
         words = _open(rows, worse, unit)
         if len(rows) == 2:
-            words += longer(_times(groups[0], groups[1], level), rows[0]["arm"])
-    return ArmComparison(tuple(rows), decided, bool(worse), words)
+            error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
+            words += longer(times_as_many(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
+    return ArmComparison(tuple(rows), decided, bool(worse), words, page)
 
 
 def called(arm: str, column: str) -> str:
@@ -91,7 +85,11 @@ def called(arm: str, column: str) -> str:
     return f"{column} {arm}" if arm.replace(".", "", 1).isdigit() else arm
 
 
-def _winner(rows: Sequence[Mapping[str, Any]], unit: Unit, shown: float) -> str:
+def _group(entry: Row) -> Group:
+    return Group(entry["counts_as"], entry["mean"], entry["sd"])
+
+
+def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
     best, second = (unit.text(row["per_1000"]) for row in rows[:2])
     p = p_text(max(row["p"] for row in rows[1:]))
     advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
@@ -100,7 +98,7 @@ def _winner(rows: Sequence[Mapping[str, Any]], unit: Unit, shown: float) -> str:
     return advice + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
 
 
-def _open(rows: Sequence[Mapping[str, Any]], worse: Sequence[Mapping[str, Any]], unit: Unit) -> str:
+def _open(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
     """The conclusion where some arms may be as good as the best."""
     best, others = rows[0], [row["arm"] for row in rows[1:] if row not in worse]
     looks = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
@@ -112,9 +110,41 @@ def _open(rows: Sequence[Mapping[str, Any]], worse: Sequence[Mapping[str, Any]],
     return f"{looks}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
 
 
-def _times(best: Group, second: Group, level: float) -> float:
-    """How many times as long a log would show this difference of two arms with a power of 80 %."""
-    gap = best.mean - second.mean
-    error = math.hypot(best.spread / math.sqrt(best.n), second.spread / math.sqrt(second.n))
-    needed = -float(ndtri((1 - level) / 2)) + POWER
-    return (needed * error / gap) ** 2 if gap > 0 and error > 0 else math.nan
+def _together(rows: Sequence[Row]) -> dict[str, Any]:
+    """What these arms bring together if they stand in a random order, as a row like theirs."""
+    total = sum(row["per_1000"] for row in rows)
+    half = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
+    return {
+        "arm": listed([row["arm"] for row in rows], "and"),
+        "visitors": sum(row["visitors"] for row in rows),
+        "per_1000": total,
+        "low": max(total - half, 0.0) if min(row["low"] for row in rows) >= 0 else total - half,
+        "high": total + half,
+        "p": None,
+    }
+
+
+def _best_page(page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, shown: float, n: int) -> str:
+    """Which n arms to show together, and which of the ``others`` are ``worse`` than each of them."""
+    together = f"{unit.text(page['per_1000'])} {unit.name}"
+    if len(worse) < len(others):
+        beaten = f" Each is better than {some([row['arm'] for row in worse], 'and')}." if worse else ""
+        looks = f"{page['arm']} look best, with {together} together."
+        return f"The log does not show which {n} arms are best for everybody. {looks}{beaten}"
+    words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(shown)}."
+    if others:
+        p = p_text(max(row["p"] for row in others))
+        words += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
+    return words
+
+
+def _best_place(about: Mapping[str, Any], unit: Unit) -> str:
+    """Whether the place matters."""
+    places = sorted(about["by_place"], key=lambda place: -place["mean"])
+    best, last = _group(places[0]), _group(places[-1])
+    p = difference(last, best, LEVEL, groups=len(places)).p
+    if not p < 1 - LEVEL:
+        return "It does not show that the place matters."
+    rates = [unit.text(1000 * group.mean) for group in (best, last)]
+    where = f"Put the best one where {about['position']} is {places[0]['arm']}"
+    return f"{where}: an arm gets {rates[0]} there, and {rates[1]} where it is {places[-1]['arm']}; {p_text(p)}."

@@ -1,4 +1,4 @@
-"""Pieces of the sentences about a log of clicks: figures in their unit, p-values, how long a log it would take."""
+"""Pieces of the sentences about a log of clicks: figures in their unit, and how long a log it would take."""
 
 from __future__ import annotations
 
@@ -6,18 +6,14 @@ from dataclasses import dataclass
 
 from ..text.numbers import count_text, number
 
-__all__ = ["Unit", "longer", "p_text"]
+__all__ = ["Unit", "longer"]
 
 MOST_TIMES = 100  # as long as the log is: nobody has a longer one
 
 
 @dataclass(frozen=True)
 class Unit:
-    """What policies and arms are measured in: clicks of 1,000 visitors, or money and the like of one.
-
-    Attributes:
-        clicks: Whether rewards are clicks.
-    """
+    """What policies and arms are measured in: ``clicks`` of 1,000 visitors, or else money and the like of one."""
 
     clicks: bool
 
@@ -40,14 +36,9 @@ class Unit:
         return f"{per_1000:.1f}".removesuffix(".0") if self.clicks else count_text(per_1000 / 1000)
 
 
-def p_text(p: float) -> str:
-    """A p-value for people who want to know how sure a thing is."""
-    return "p < 0.0001" if p < 0.5e-4 else f"p = {p:.1g}"
-
-
 def longer(factor: float, name: str) -> str:
     """How much longer a log must be to show that something is as good as it looks; nothing if nobody has such a log."""
-    if not factor <= MOST_TIMES:
+    if not 0 < factor <= MOST_TIMES:
         return ""
     times = f"{factor:.1f}" if factor < 3 else f"{float(f'{factor:.1g}'):,.0f}"
     return f" If {name} is as good as it looks, a log {times} times as long would show it."

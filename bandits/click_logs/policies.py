@@ -8,28 +8,25 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from scipy.special import ndtri
 
+from ..ab_tests.z_test import times_as_many
 from ..results.log import Log
 from ..text.wording import listed
-from .arms import POWER
 from .phrases import Unit, longer
-
-if TYPE_CHECKING:
-    from ..results.cells import CellFacts
 
 __all__ = ["REPLAY", "SIMULATOR", "conclusions", "doubts", "rate_policies"]
 
 REPLAY, SIMULATOR = "replay", "simulator"  # titles of the environments
 
 
-def rate_policies(opened: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
+def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Clicks per 1,000 visitors of each policy, the best first."""
-    summary = opened.summary(column="reward").set_index(["environment", "agent"])
+    summary = log.summary(column="reward").set_index(["environment", "agent"])
     rows = []
-    for facts in opened.select(None, [REPLAY]).cells:
+    for facts in log.select(None, [REPLAY]).cells:
         unit, replay = 1000 / facts.horizon, summary.loc[(REPLAY, facts.agent)]
         row = {
             "policy": facts.agent,
@@ -41,13 +38,13 @@ def rate_policies(opened: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]
             "missed": None,
         }
         if (SIMULATOR, facts.agent) in summary.index:
-            missed = unit * _missed(opened, facts)
+            clicks, fitted = (log.values(facts, name, facts.horizon)[1].mean() for name in ("reward", "fitted"))
+            missed = unit * float(clicks - fitted)  # clicks beyond those that held-out rates predict for these rounds
             row |= {"simulator": unit * summary.loc[(SIMULATOR, facts.agent)]["reward"], "missed": missed}
             half = unit * (replay["high"] - replay["low"]) / 2
             row["rates_are_off"] = bool(abs(missed) > half > 0)
-            row["simulator_is_off"] = row["rates_are_off"] or bool(
-                abs(row["simulator"] - row["per_1000"]) > 2 * half > 0
-            )
+            apart = abs(row["simulator"] - row["per_1000"])
+            row["simulator_is_off"] = row["rates_are_off"] or bool(apart > 2 * half > 0)
         rows.append(row)
     return sorted(rows, key=lambda row: -row["per_1000"])
 
@@ -58,12 +55,6 @@ def _chance(replay: Mapping[str, Any]) -> float:
     return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2)) if width > 0 else 0.0
 
 
-def _missed(opened: Log, facts: CellFacts) -> float:
-    """Clicks in the replay beyond those that held-out rates predict for the same visitors and arms."""
-    clicks, fitted = (opened.values(facts, column, facts.horizon)[1].mean() for column in ("reward", "fitted"))
-    return float(clicks - fitted)
-
-
 def conclusions(
     policies: Sequence[Mapping[str, Any]], pairs: Sequence[Mapping[str, Any]], against: Mapping[str, Any], unit: Unit
 ) -> list[str]:
@@ -72,20 +63,19 @@ def conclusions(
     Args:
         policies: Rows of `rate_policies`.
         pairs: Which of them are ``separated``.
-        against: What to beat: its name as ``policy``, ``per_1000`` and ``error``, the standard error of that.
+        against: What to beat: a row like theirs.
         unit: What the figures are measured in.
     """
     best, others = policies[0], policies[1:]
     name, gain = best["policy"], best["per_1000"] - against["per_1000"]
-    error = math.hypot((best["high"] - best["per_1000"]) / 1.96, against["error"])
-    needed = -float(ndtri(0.025 / len(policies)))  # the best of several looks better than it is
-    if wins := gain > needed * error:
+    error = math.hypot((best["high"] - best["per_1000"]) / 1.96, (against["high"] - against["low"]) / 3.92)
+    tail = 0.025 / len(policies)  # the best of several looks better than it is
+    if wins := gain > -ndtri(tail) * error:
         figures = f"{unit.text(best['per_1000'])} {unit.name} instead of {unit.text(against['per_1000'])}"
         lines = [f"{name} would have done better than {against['policy']}: {figures}."]
     else:
         lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
-        if gain > 0:
-            lines[0] += longer(((needed + POWER) * error / gain) ** 2, name)
+        lines[0] += longer(times_as_many(gain, error, tail), name)
     worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
         beaten = [row["policy"] for row in others if row["policy"] in worse]

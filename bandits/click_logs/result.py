@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ..ab_tests.verdict import p_text
+from ..results.log import Log
 from ..text.tables import Parts, TextTable
 from ..text.wording import count
 from .arms import ArmComparison, called
-from .phrases import Unit, p_text
+from .phrases import Unit
 from .policies import conclusions, doubts
-
-if TYPE_CHECKING:
-    from ..results.log import Log
 
 __all__ = ["LEAST_ROUNDS", "ClickResult"]
 
@@ -65,12 +64,21 @@ class ClickResult:
     @property
     def policies(self) -> list[dict[str, Any]]:
         """What policies bring, the best first: those that learn, and always showing the best arm, if one is better."""
-        rows = list(map(dict, self.learning))
-        if self.arms.beats_some:
-            best = self.arms.best
-            fixed = {name: best[name] for name in ("per_1000", "low", "high")}
-            rows.append({"policy": f"always {best['arm']}", **fixed, "chance": 0.0, "simulator": None, "missed": None})
+        rows = [*map(dict, self.learning), *([self._always] if self.arms.beats_some else [])]
         return sorted(rows, key=lambda row: -row["per_1000"])
+
+    @property
+    def _always(self) -> dict[str, Any]:
+        """The row of the policy that shows the best arm to everybody."""
+        best = self.arms.best
+        fixed = {name: best[name] for name in ("per_1000", "low", "high")}
+        return {"policy": f"always {best['arm']}", **fixed, "chance": 0.0, "simulator": None, "missed": None}
+
+    @property
+    def _shown(self) -> dict[str, Any]:
+        """The row of the policy that wrote the log."""
+        mean, half = 1000 * self.log["mean"], 1960 * self.log["mean_error"]
+        return {"policy": "what was shown", "per_1000": mean, "low": mean - half, "high": mean + half}
 
     @property
     def rule(self) -> str | None:
@@ -85,47 +93,30 @@ class ClickResult:
     @property
     def conclusions(self) -> list[str]:
         """Whether a policy that learns would have done better."""
-        if not self.learning:
-            return []
-        shown = {
-            "policy": "what was shown",
-            "per_1000": 1000 * self.log["mean"],
-            "error": 1000 * self.log["mean_error"],
-        }
-        best = self.arms.best
-        error = (best["high"] - best["low"]) / 3.92
-        always = {"policy": f"always {best['arm']}", "per_1000": best["per_1000"], "error": error}
-        return conclusions(self.learning, self.pairs, always if self.arms.decided else shown, self.unit)
+        against = self._always if self.arms.decided else self._shown
+        return conclusions(self.learning, self.pairs, against, self.unit) if self.learning else []
 
     @property
     def remarks(self) -> list[str]:
         """What was assumed, how the policies were played, and what is doubtful."""
         about = self.log
-        note = [about["note"]] if about["note"] else []
-        note += [
-            f"If a page shows several arms, and the table has a row for each, add --position {name}."
-            for name in about["features"]
-            if name.lower() in PLACE
-        ]
+        lines = [about["note"]] if about["note"] else []
+        for name in about["features"]:
+            if name.lower() in PLACE:
+                lines.append(f"If a page shows several arms, and the table has a row for each, add --position {name}.")
         if not self.learning:
             few = about["rounds"] < LEAST_ROUNDS
-            return note + ["The log has too few visitors for each arm to try policies that learn."] * few
-        rest = about["left_out"][MOST_NAMED:]
-        named = [*about["left_out"][:MOST_NAMED], *([f"{len(rest)} more"] if rest else [])]
-        left_out = f" Left out: {', '.join(named)}." if named else ""
-        narrower = (
-            "Only a longer log makes" if max(row["chance"] for row in self.learning) <= 0.4 else "More replays make"
-        )
+            return lines + ["The log has too few visitors for each arm to try policies that learn."] * few
+        lines += doubts(self.learning, self.unit)
+        if "by_place" not in about:
+            named, rest = about["left_out"][:MOST_NAMED], about["left_out"][MOST_NAMED:]
+            left_out = f" Left out: {', '.join(named + [f'{len(rest)} more'] * bool(rest))}." if named else ""
+            lines.append(f"Known of visitors: {', '.join(about['features']) or 'nothing'}.{left_out}")
+        replays_help = any(row["chance"] > 0.4 for row in self.learning)
         return [
-            *note,
-            *doubts(self.learning, self.unit),
-            *(
-                []
-                if "by_place" in about
-                else [f"Known of visitors: {', '.join(about['features']) or 'nothing'}.{left_out}"]
-            ),
-            f"Each policy served {self.visitors:,} visitors in {self.replications} replays of the log. {narrower} the "
-            "intervals much narrower.",
+            *lines,
+            f"Each policy served {self.visitors:,} visitors in {self.replications} replays of the log. "
+            f"{'More replays make' if replays_help else 'Only a longer log makes'} the intervals much narrower.",
             "With other settings than these, a policy may do better or worse.",
         ]
 
@@ -160,9 +151,7 @@ class ClickResult:
 
     def _policy_table(self) -> TextTable:
         """The policies, and what was shown."""
-        unit, about = self.unit, self.log
-        shown, half = 1000 * about["mean"], 1960 * about["mean_error"]
-        now = {"policy": "what was shown", "per_1000": shown, "low": shown - half, "high": shown + half}
+        unit = self.unit
         body = [
             [
                 row["policy"],
@@ -170,7 +159,7 @@ class ClickResult:
                 f"{unit.cell(row['low'])} to {unit.cell(row['high'])}",
                 "" if row.get("simulator") is None else unit.cell(row["simulator"]) + " (!)" * row["simulator_is_off"],
             ]
-            for row in [*self.policies, now]
+            for row in [*self.policies, self._shown]
         ]
         heads = ["policy", unit.head, "95 % interval", "in a fitted\nsimulator"]
         width = 4 if any(row["simulator"] is not None for row in self.learning) else 3
@@ -193,11 +182,10 @@ class ClickResult:
         """The words and tables."""
         import pandas as pd
 
-        def text(table: TextTable) -> str:
-            frame = pd.DataFrame(table.rows, columns=[head.replace("\n", " ") for head in table.columns])
-            return str(frame.to_string(index=False))
+        def text(part: str | TextTable) -> str:
+            if isinstance(part, str):
+                return part
+            frame = pd.DataFrame(part.rows, columns=[head.replace("\n", " ") for head in part.columns])
+            return f"{part.title}\n{frame.to_string(index=False)}\n"
 
-        parts = [*self.first, self.title, "", text(self._arm_table())]
-        if self.learning:
-            parts += ["", *self.conclusions, "", text(self._policy_table()), "", *self.remarks]
-        return "\n".join(parts)
+        return "\n".join(map(text, [*self.arm_parts(), *self.policy_parts()])).rstrip()

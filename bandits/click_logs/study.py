@@ -116,10 +116,9 @@ class ClickStudy:
             parameters.setdefault("position", "place")
         if "position" in parameters and features:
             raise BadParameter("visitors are not told apart where a page has several places: leave out the features")
-        known = {} if features is None or "position" in parameters else {"features": features}
-        self.replay = environment(
-            "logged_pages" if "position" in parameters else "logged", data=data, **parameters, **known
-        )
+        if features is not None and "position" not in parameters:
+            parameters["features"] = features
+        self.replay = environment("logged_pages" if "position" in parameters else "logged", data=data, **parameters)
         self.data, self.replications, self.seed = data if isinstance(data, str) else "the table", replications, seed
         try:
             built = self.replay.build(Streams(seed, 2))

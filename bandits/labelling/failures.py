@@ -175,12 +175,12 @@ def _to_check(guesses: Guesses, n: int) -> IntArray:
     """Rows next to known errors, and others at random."""
     n_rows = len(guesses.wrong)
     away = np.repeat(guesses.checked[:, None], 2, axis=1)
-    known = np.flatnonzero(guesses.checked)
+    checked = np.flatnonzero(guesses.checked)
     problem = Problem(n_arms=n_rows, reward_range=(0.0, 1.0), arm_values=guesses.features, absent=lambda t: away)
     player = agent("ask_neighbours").build(problem, Streams(0, 2))
-    player.learn_each(1, known, guesses.wrong[known], np.zeros(known.size, dtype=np.int64))
+    player.learn_each(1, checked, guesses.wrong[checked], np.zeros(checked.size, dtype=np.int64))
     rows = np.zeros(n, dtype=np.int64)
     for i in range(n):
-        rows[i] = player.act(known.size + i + 1)[0]
+        rows[i] = player.act(checked.size + i + 1)[0]
         away[rows[i]] = True
     return rows

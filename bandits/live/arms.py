@@ -43,8 +43,8 @@ class Absence:
             raise BadParameter(f"absent names some of the arms 0 to {n_arms - 1}, and not all, got {[*absent]}")
         self._away[:] = False
         self._away[listed] = True
-        known = take(agent).items()  # not its switches, which say whether arms can be away
-        put({path: value for path, value in known if _is_state(value)}, self._twin)
+        knowledge = take(agent).items()  # not its switches, which say whether arms can be away
+        put({path: value for path, value in knowledge if _is_state(value)}, self._twin)
         action = self._twin.act(t, context)
         if np.isin(action, listed).any():
             raise BadParameter(f"absent leaves too few arms for a list, got {[*absent]}")
@@ -73,15 +73,15 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     )
 
 
-def with_room(known: Mapping[str, Any], there: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
+def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
     """Arrays of an agent in the shapes of one with more arms, whose last entries stay as they are there.
 
     Raises:
         UnsupportedProblem: One of them has another shape altogether.
     """
     grown = {}
-    for path, value in known.items():
-        new = there.get(path)
+    for path, value in knowledge.items():
+        new = current.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):

@@ -41,14 +41,14 @@ def _floats(values: Any, expected: str) -> FloatArray:
 
 def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
     """The context as the agent gets it, from (d, K) or (d,): that of the problem if it never changes, None without."""
-    known = problem.context
-    if known is None:
+    facts = problem.context
+    if facts is None:
         if context is not None:
             raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
         return None
-    if context is None and known.features is not None:
-        context = known.features[..., 0]
-    shape = (known.n_features, problem.n_arms) if known.per_arm else (known.n_features,)
+    if context is None and facts.features is not None:
+        context = facts.features[..., 0]
+    shape = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
     features = None if context is None else _floats(context, "a context is an array of numbers")
     if features is None or features.shape != shape:
         raise BadParameter(

@@ -23,6 +23,8 @@ KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
 class _Numbers:
     """A column of numbers that has texts.
 
+    `numbers_in` reads cell by cell, which is too slow for a long column. So pandas converts the plain cells at once.
+
     Attributes:
         codes: Which of the different cells each row has, -1 for none.
         cells: The different cells.

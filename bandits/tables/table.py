@@ -70,13 +70,13 @@ class Table:
         matches = [str(column) for column in self.frame.columns if _same(column) == _same(name)]
         if len(matches) == 1:
             return matches[0]
-        known = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
+        names = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
         if not self.named:
             raise BadParameter(
                 f"{self.name} has no column '{name}': its first line holds data, not names. Put a line of names above "
-                f"it, or call the columns by their numbers: {known}"
+                f"it, or call the columns by their numbers: {names}"
             )
-        raise BadParameter(f"{self.name} has no column '{name}': it has {known}")
+        raise BadParameter(f"{self.name} has no column '{name}': it has {names}")
 
     def column(self, name: str) -> Any:
         """A column as it is."""

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 from fractions import Fraction
-from operator import mul
 from typing import Any
 
 import numpy as np
@@ -62,31 +61,23 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
     Takes seconds where there are many arms; random tests with tied means need it a few times in a million programs.
     """
     m, n = matrix.shape
-    rows = [[Fraction(entry) for entry in row] for row in matrix.tolist()]
-    lower = [Fraction(0)] * n + [Fraction(bound) for bound in need.tolist()]
-    rates = [Fraction(rate) for rate in cost.tolist()] + [Fraction(0)] * m
-    basic, nonbasic = list(range(n, n + m)), list(range(n))
+    exact = np.vectorize(Fraction, otypes=[object])
+    tableau, lower, rates = exact(matrix), exact(np.append(np.zeros(n), need)), exact(np.append(cost, np.zeros(m)))
+    basic, nonbasic = np.arange(n, n + m), np.arange(n)
     while True:
-        x = [sum(map(mul, row, (lower[label] for label in nonbasic)), Fraction(0)) for row in rows]
-        d = [rates[nonbasic[q]] + sum(rates[basic[i]] * rows[i][q] for i in range(m)) for q in range(n)]
-        short = [i for i in range(m) if x[i] < lower[basic[i]]]
-        if not short:
+        x, d = tableau @ lower[nonbasic], rates[nonbasic] + rates[basic] @ tableau
+        short = np.flatnonzero(x < lower[basic])
+        if not short.size:
             break
-        p = min(short, key=basic.__getitem__)
-        pivots = rows[p]
-        q = min((j for j in range(n) if pivots[j] > 0), key=lambda j: (d[j] / pivots[j], nonbasic[j]))
-        inverse = 1 / pivots[q]
-        rows[p] = [-entry * inverse for entry in pivots]
-        rows[p][q] = inverse
-        for i in range(m):
-            if i != p and rows[i][q]:
-                factor, rows[i][q] = rows[i][q], Fraction(0)
-                rows[i] = [entry + factor * step for entry, step in zip(rows[i], rows[p], strict=True)]
-        basic[p], nonbasic[q] = nonbasic[q], basic[p]
-    values = dict(zip(basic + nonbasic, x + [lower[label] for label in nonbasic], strict=True))
-    prices = dict(zip(nonbasic, d, strict=True))
-    c = np.array([float(values[i]) for i in range(n)])
-    return c, np.array([float(prices.get(n + j, 0)) for j in range(m)])
+        p = short[basic[short].argmin()]
+        q = min(np.flatnonzero(tableau[p] > 0), key=lambda j: (d[j] / tableau[p, j], nonbasic[j]))
+        row, column = -tableau[p] / tableau[p, q], tableau[:, q].copy()
+        row[q], tableau[:, q] = 1 / tableau[p, q], 0
+        tableau += np.outer(column, row)
+        tableau[p], basic[p], nonbasic[q] = row, nonbasic[q], basic[p]
+    values, prices = np.zeros((2, n + m))
+    values[basic], prices[nonbasic] = x, d
+    return values[:n], prices[n:]
 
 
 def balance(matrix: FloatArray) -> tuple[FloatArray, FloatArray]:

@@ -28,7 +28,7 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -42,7 +42,6 @@ __all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "lower_bound", "pr
 Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
-_Point = tuple[float, tuple[FloatArray, FloatArray] | None]  # derivative in u; allocation and dual
 _WIDEST = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
 
 
@@ -236,6 +235,12 @@ class WarmSimplex:
         return (exploring.exact() if self._exact and exploring.blind else exploring.linear())[0]
 
 
+class _Point(NamedTuple):
+    allocation: FloatArray
+    dual: FloatArray
+    slope: float  # derivative in u of the least cost
+
+
 class _Exploration:
     """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
 
@@ -263,33 +268,32 @@ class _Exploration:
 
     def exact(self) -> tuple[FloatArray, FloatArray]:
         """Allocation and dual of the Graves-Lai program of a leader that does not see itself."""
-        slope, solution = self._at(0.0)
-        if solution is not None and slope >= 0.0:
-            return solution
+        others = self.rows[self.rows != self.leader]
+        if (self.gap[others] > self.least).all() and (point := self._at(0.0, others)).slope >= 0.0:
+            return point.allocation, point.dual
         left, right = -37.0, 37.0  # u = (1 + e^s) 2 / Dmin^2: from the smallest double above 1 to 1e16
-        below: _Point | None = None
-        above: _Point | None = None
+        below = above = None
         for _ in range(60):
             middle = 0.5 * (left + right)
-            point = self._at(math.exp(middle))
-            if point[0] < 0.0:
+            point = self._at(math.exp(middle), others)
+            if point.slope < 0.0:
                 left, below = middle, point
             else:
                 right, above = middle, point
-        return _mix(below, above)
+        below, above = below or point, above or point
+        share = above.slope / (above.slope - below.slope) if above.slope > below.slope else 0.0  # where the slope is 0
+        allocation = above.allocation + share * (below.allocation - above.allocation)
+        return allocation, above.dual + share * (below.dual - above.dual)
 
-    def _at(self, growth: float) -> _Point:
-        """Derivative in u of the least cost, and its allocation and dual, at ``u = (1 + growth) 2 / Dmin^2``."""
+    def _at(self, growth: float, others: IntArray) -> _Point:
+        """The solution at ``u = (1 + growth) 2 / Dmin^2``; ``others`` are the rows but the leader's."""
         unit, u = 2.0 / self.least**2, 2.0 / self.least**2 * (1.0 + growth)
-        others = self.rows[self.rows != self.leader]
         gap = self.gap[others]
         excess = (gap - self.least) * (gap + self.least) / self.least**2 + growth / (1.0 + growth)
-        if (excess <= 0.0).any():
-            return -math.inf, None
         self.need[others] = unit / excess
         self.need[self.leader] = u
         c, y = self._solve()
-        return float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()), (c, y)
+        return _Point(c, y, float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()))
 
     def _solve(self) -> tuple[FloatArray, FloatArray]:
         need, cost = self.need[self.rows], self.gap[self.columns]
@@ -304,17 +308,6 @@ class _Exploration:
         c, y = np.zeros(self.gap.size), np.zeros(self.gap.size)
         c[self.columns], y[self.rows] = solution
         return c, y
-
-
-def _mix(below: _Point | None, above: _Point | None) -> tuple[FloatArray, FloatArray]:
-    """The point between two neighbours, of negative and of non-negative slope, where the slope is 0."""
-    pair = [point for point in (below, above) if point is not None and point[1] is not None]
-    (first, last), share = (pair[0], pair[-1]), 0.0
-    if last[0] > first[0]:
-        share = last[0] / (last[0] - first[0])
-    assert first[1] is not None and last[1] is not None
-    (c_first, y_first), (c_last, y_last) = first[1], last[1]
-    return c_last + share * (c_first - c_last), y_last + share * (y_first - y_last)
 
 
 def _check_kind(kind: str) -> None:

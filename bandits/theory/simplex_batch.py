@@ -189,10 +189,10 @@ def recheck(program: Program, state: State, number: int, block: Block, scratch: 
             load[s] = 0.0
             price[s] = 0.0
         for i in range(k):
-            there, back = program.matrix[j, i], program.matrix[i, j]
-            if there != 0.0:
+            forth, back = program.matrix[j, i], program.matrix[i, j]
+            if forth != 0.0:
                 for s in range(width):
-                    load[s] += there * solution[i, s]
+                    load[s] += forth * solution[i, s]
             if back != 0.0:
                 for s in range(width):
                     price[s] += back * solution[k + i, s]

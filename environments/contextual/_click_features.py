@@ -104,8 +104,8 @@ def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None
     if not is_number(column):
         words = column.nunique()
         return f"{words:,} different words" if words > MOST_WORDS else None
-    counts = column.is_monotonic_increasing or not (column % 1).any()
-    if counts and column.is_unique and len(column) > MOST_WORDS:
+    numbers_rows = column.is_monotonic_increasing or not (column % 1).any()
+    if numbers_rows and column.is_unique and len(column) > MOST_WORDS:
         return "another number in every row, as an id has"
     return None
 

@@ -80,12 +80,12 @@ class LoggedPages(FromTable):
         pairs = self._log.pairs
         shown = np.full(action.shape, np.nan)
         for place, replay in enumerate(self._replays):
-            there, wanted = action[place] >= 0, place * self.problem.n_arms + action[place]
+            filled, wanted = action[place] >= 0, place * self.problem.n_arms + action[place]
             replay.advance()
-            replay.advance(np.where(there, wanted, pairs.action[replay.row]), skip=True)
-            reward = np.where(there, pairs.reward[replay.row], 0.0)
-            shown[place, there] = reward[there]
-            self._used += there / pairs.propensity[replay.row]
+            replay.advance(np.where(filled, wanted, pairs.action[replay.row]), skip=True)
+            reward = np.where(filled, pairs.reward[replay.row], 0.0)
+            shown[place, filled] = reward[filled]
+            self._used += filled / pairs.propensity[replay.row]
             replay.score(reward)
         total = np.nansum(shown, axis=0)
         self._total += total

@@ -75,7 +75,7 @@ BY_DAY = "Date,Variation,Users,Orders\n" + "".join(
 def test_one_test_has_one_verdict_however_its_table_looks(verdict_on, text):
     verdict = verdict_on(text)
     assert verdict.winner == "B"
-    assert [(one.name, one.visitors, round(one.mean, 9)) for one in verdict.variants] == [
+    assert [(variant.name, variant.visitors, round(variant.mean, 9)) for variant in verdict.variants] == [
         ("A", 1000, 0.05),
         ("B", 1000, 0.095),
     ]
@@ -148,7 +148,7 @@ def test_rates_and_rows_of_all_variants_are_what_they_say(verdict_on, head):
     unit = 1 if "%" in head else 0.01
     text = f"variant,visitors,{head}\nA,1000,{unit * 0.5},1\nB,1000,{unit * 0.9},1\nOverall,2000,{unit * 0.7},1\n"
     verdict = verdict_on(text)
-    assert [(one.name, one.mean) for one in verdict.variants] == [("A", 0.005), ("B", 0.009)]
+    assert [(variant.name, variant.mean) for variant in verdict.variants] == [("A", 0.005), ("B", 0.009)]
 
 
 def test_money_beside_conversions_is_a_remark_and_one_option_away(verdict_on):
@@ -164,7 +164,7 @@ def test_money_beside_conversions_is_a_remark_and_one_option_away(verdict_on):
 def test_visits_of_a_visitor_count_once_and_those_who_saw_both_do_not(verdict_on):
     text = "user_id,group,converted,spent\n1,A,0,0\n1,A,1,5\n2,A,0,0\n3,B,0,0\n4,B,1,7\n5,A,1,1\n5,B,0,0\n"
     verdict = verdict_on(text)
-    assert [(one.visitors, one.mean) for one in verdict.variants] == [(2, 0.5), (2, 0.5)]
+    assert [(variant.visitors, variant.mean) for variant in verdict.variants] == [(2, 0.5), (2, 0.5)]
     assert "left out 2 rows of visitors who saw several variants" in verdict.remarks
     assert "joined 5 rows to 4 visitors by 'user_id'" in verdict.remarks
 
@@ -176,7 +176,7 @@ def test_the_one_number_of_a_visitor_is_what_is_compared(verdict_on):
 
 def test_spellings_of_a_variant_are_one_and_money_that_nobody_needs_may_be_odd(verdict_on):
     verdict = verdict_on("variant,day,visitors,orders,revenue\nnew,1,9,1,inf\nOld,1,9,2,1\nNEW,2,9,3,1\nold,2,9,4,1\n")
-    assert [(one.name, one.visitors) for one in verdict.variants] == [("new", 18), ("Old", 18)]
+    assert [(variant.name, variant.visitors) for variant in verdict.variants] == [("new", 18), ("Old", 18)]
     assert "took 'NEW' for 'new'" in verdict.remarks
     assert verdict.days == 2
 
@@ -188,7 +188,7 @@ def test_a_data_frame_is_a_table_too():
     bought = pd.array([1] * 50 + [None] * 950 + [1] * 95 + [None] * 905, dtype="Int64")
     visitors = pd.DataFrame({"group": ["A"] * 1000 + ["B"] * 1000, "bought": bought})
     for table in (visitors, visitors.fillna({"bought": 0}).groupby("group")["bought"].agg(["count", "sum"])):
-        assert [one.mean for one in bandits.abtest(table).variants] == [0.05, 0.095]
+        assert [variant.mean for variant in bandits.abtest(table).variants] == [0.05, 0.095]
 
 
 def test_three_visitors_decide_nothing():
@@ -205,7 +205,7 @@ def test_equal_variants_are_called_equal(verdict_on):
 
 def test_a_column_that_calls_visitors_customers_does_not_tell_them_apart(verdict_on):
     text = "group,customer,converted\n" + "A,yes,1\nA,no,0\nB,yes,0\nB,no,0\n" * 25
-    assert [one.visitors for one in verdict_on(text).variants] == [50, 50]
+    assert [variant.visitors for variant in verdict_on(text).variants] == [50, 50]
 
 
 def test_a_split_that_changed_is_told_and_variants_are_compared_day_by_day(verdict_on):
@@ -215,7 +215,7 @@ def test_a_split_that_changed_is_told_and_variants_are_compared_day_by_day(verdi
     verdict = verdict_on(text)
     assert str(verdict).startswith("The split changed during the test: ")
     assert verdict.winner is None
-    assert [one.mean for one in verdict.variants] == pytest.approx([0.03, 0.03])
+    assert [variant.mean for variant in verdict.variants] == pytest.approx([0.03, 0.03])
 
 
 def test_means_day_by_day_have_the_error_of_a_stratified_sample(verdict_on):

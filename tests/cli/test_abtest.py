@@ -17,11 +17,11 @@ PAGE = ("abtest", "--daily-visitors", 500, "--days", 14, "--replications", 200)
 
 
 def test_the_answer_names_every_method_with_and_without_a_difference(bandits):
-    answer = bandits(*PAGE, "--rates", "3%,0.05", "--delay-days", 2, "--weekend", 0.5)
-    assert answer.code == 0, answer.err
+    reply = bandits(*PAGE, "--rates", "3%,0.05", "--delay-days", 2, "--weekend", 0.5)
+    assert reply.code == 0, reply.err
     for line in ("A/B test, weekly looks", "top-two Thompson sampling"):
-        assert answer.out.count(line) == 2
-    assert "3 %, 5 % convert; 500 visitors a day for 14 days" in answer.out
+        assert reply.out.count(line) == 2
+    assert "3 %, 5 % convert; 500 visitors a day for 14 days" in reply.out
 
 
 def test_late_conversions_make_a_test_longer():
@@ -35,10 +35,10 @@ def test_late_conversions_make_a_test_longer():
 
 
 def test_equal_rates_show_false_alarms_alone(bandits):
-    found = bandits(*PAGE, "--rates", "3%,3%", "--json").json
-    assert found["methods"] == []
-    assert found["days_for_power_80"] is None
-    assert 0 <= found["no_difference"][0]["found"] < 0.12
+    result = bandits(*PAGE, "--rates", "3%,3%", "--json").json
+    assert result["methods"] == []
+    assert result["days_for_power_80"] is None
+    assert 0 <= result["no_difference"][0]["found"] < 0.12
     assert "power" not in bandits(*PAGE, "--rates", "3%,3%").out
 
 
@@ -62,10 +62,10 @@ def test_how_long_a_test_takes_is_said_whichever_page_is_better(bandits):
     ],
 )
 def test_bad_input_is_one_line(bandits, options, complaint):
-    answer = bandits(*PAGE, *options)
-    assert answer.code == 2
-    assert complaint in answer.err
-    assert answer.err.count("\n") == 1
+    reply = bandits(*PAGE, *options)
+    assert reply.code == 2
+    assert complaint in reply.err
+    assert reply.err.count("\n") == 1
 
 
 def test_numbers_are_read_as_people_write_them():
@@ -84,24 +84,24 @@ def test_numbers_are_read_as_people_write_them():
 
 
 def test_every_option_reads_them_so(bandits):
-    answer = bandits("run", "quickstart", "--horizon", "10.000")
-    assert answer.code == 2
-    assert re.fullmatch(r"error: --horizon: '10.000' .* write 10000\n", answer.err)
+    reply = bandits("run", "quickstart", "--horizon", "10.000")
+    assert reply.code == 2
+    assert re.fullmatch(r"error: --horizon: '10.000' .* write 10000\n", reply.err)
     assert "at least 1" in bandits("abtest", "--rates", "3%,4%", "--daily-visitors", 9, "--days", 0).err
-    found = bandits(*PAGE, "--rates", "3%,3%", "--alpha", "5%", "--weekend", "60%", "--json").json
-    assert found == bandits(*PAGE, "--rates", "3%,3%", "--alpha", 0.05, "--weekend", 0.6, "--json").json
+    result = bandits(*PAGE, "--rates", "3%,3%", "--alpha", "5%", "--weekend", "60%", "--json").json
+    assert result == bandits(*PAGE, "--rates", "3%,3%", "--alpha", 0.05, "--weekend", 0.6, "--json").json
 
 
 def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
     (tmp_path / "results.csv").write_text(RESULTS)
     ask = ("abtest", tmp_path / "results.csv", "--split", "90:10", "--days", 14)
-    answer = bandits(*ask)
-    assert answer.code == 0, answer.err
-    assert re.match(r"B won: 9.5 % .* B, 5.0 % .* A .*p < 0.0001", answer.out)
-    assert "10,000 visitors in 14 days" in answer.out
-    assert re.search(r"variant from 'page'.*conversions from 'bought'", answer.out)
-    found = bandits(*ask, "--json").json
-    assert (found["winner"], found["split_as_planned"], found["days"]) == ("B", True, 14)
+    reply = bandits(*ask)
+    assert reply.code == 0, reply.err
+    assert re.match(r"B won: 9.5 % .* B, 5.0 % .* A .*p < 0.0001", reply.out)
+    assert "10,000 visitors in 14 days" in reply.out
+    assert re.search(r"variant from 'page'.*conversions from 'bought'", reply.out)
+    result = bandits(*ask, "--json").json
+    assert (result["winner"], result["split_as_planned"], result["days"]) == ("B", True, 14)
 
 
 @pytest.mark.parametrize(
@@ -116,12 +116,12 @@ def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
 )
 def test_wrong_options_beside_results_are_one_line(bandits, tmp_path, options, complaint):
     (tmp_path / "results.csv").write_text(RESULTS)
-    answer = bandits("abtest", tmp_path / "results.csv", *options)
-    assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert complaint in answer.err
+    reply = bandits("abtest", tmp_path / "results.csv", *options)
+    assert (reply.code, reply.err.count("\n")) == (2, 1)
+    assert complaint in reply.err
 
 
 def test_without_results_a_plan_is_needed(bandits):
-    answer = bandits("abtest", "--rates", "3%,4%")
-    assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "--rates, --daily-visitors and --days" in answer.err
+    reply = bandits("abtest", "--rates", "3%,4%")
+    assert (reply.code, reply.err.count("\n")) == (2, 1)
+    assert "--rates, --daily-visitors and --days" in reply.err

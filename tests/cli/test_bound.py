@@ -17,25 +17,25 @@ BLIND = ("bound", "--means", "1,0.7,0.5", "--sigma", "inf,inf,inf; 1,1,1; 1,1,1"
 
 
 def test_the_table_shows_allocation_binding_arms_and_value(bandits):
-    answer = bandits(*STANDARD, "--horizon", 100_000)
-    assert answer.code == 0, answer.err
-    arms = [line.split() for line in answer.out.splitlines() if line.strip()[:1].isdigit()]
+    reply = bandits(*STANDARD, "--horizon", 100_000)
+    assert reply.code == 0, reply.err
+    arms = [line.split() for line in reply.out.splitlines() if line.strip()[:1].isdigit()]
     assert arms[0] == ["0", "0.9000", "0", "free", "free", "0"]
     assert arms[1] == ["1", "0.7000", "0.2000", "50.00", "575.6", "0.2000", "binding"]
     assert arms[3][3] == "5.556"
-    assert "regret per ln T    18.333333" in answer.out
-    assert f"regret by T        {18.333333333 * math.log(1e5):.5f}"[:26] in answer.out
+    assert "regret per ln T    18.333333" in reply.out
+    assert f"regret by T        {18.333333333 * math.log(1e5):.5f}"[:26] in reply.out
 
 
 def test_json_is_one_object(bandits):
-    answer = bandits(*STANDARD, "--horizon", 100, "--json")
-    found = json.loads(answer.out)
-    assert found["value"] == pytest.approx(18.33333333, abs=1e-8)
-    assert found["graves_lai"] == found["value"]
-    assert found["allocation"] == pytest.approx([0, 50, 12.5, 5.55555556], abs=1e-8)
-    assert found["binding"] == [1, 2, 3]
-    assert found["solver"] == "simplex"
-    assert found["regret"] == pytest.approx(found["value"] * math.log(100))
+    reply = bandits(*STANDARD, "--horizon", 100, "--json")
+    bound = json.loads(reply.out)
+    assert bound["value"] == pytest.approx(18.33333333, abs=1e-8)
+    assert bound["graves_lai"] == bound["value"]
+    assert bound["allocation"] == pytest.approx([0, 50, 12.5, 5.55555556], abs=1e-8)
+    assert bound["binding"] == [1, 2, 3]
+    assert bound["solver"] == "simplex"
+    assert bound["regret"] == pytest.approx(bound["value"] * math.log(100))
 
 
 def test_both_kinds_are_reported_for_a_blind_best_arm(bandits):
@@ -58,10 +58,10 @@ def test_parquet_files_and_empty_cells_are_read_as_the_environment_reads_them(ba
     pd.DataFrame([[None, None, None], [1, 1, 1], [1, 1, 1]], columns=list("abc"), dtype=float).to_parquet("s.parquet")
     Path("sigma.csv").write_text(",,\n1,1,1\n1,1,1\n")
     for sigma in ("s.parquet", "sigma.csv"):
-        answer = bandits("bound", "--means", "means.parquet", "--sigma", sigma, "--json")
-        assert answer.json == bandits(*BLIND, "--json").json
+        reply = bandits("bound", "--means", "means.parquet", "--sigma", sigma, "--json")
+        assert reply.json == bandits(*BLIND, "--json").json
     spec = environment("gaussian_side_observations", means=[1, 0.7, 0.5], sigma="sigma.csv")
-    assert spec.build(Streams(0, 2)).bound().constants == pytest.approx([answer.json["graves_lai"]])
+    assert spec.build(Streams(0, 2)).bound().constants == pytest.approx([reply.json["graves_lai"]])
 
 
 def test_a_row_is_a_diagonal(bandits):
@@ -72,18 +72,18 @@ def test_a_row_is_a_diagonal(bandits):
 
 def test_an_invisible_arm_is_said(bandits):
     arguments = ("bound", "--means", "1,0.7", "--sigma", "1,inf", "--horizon", 50)
-    answer = bandits(*arguments)
-    assert answer.code == 0
-    assert "not seen" in answer.out
-    assert "No policy would notice in time" in answer.out
-    found = json.loads(bandits(*arguments, "--json").out, parse_constant=pytest.fail)
-    assert (found["value"], found["regret"], found["status"], found["binding"]) == (None, None, "infinite", [1])
+    reply = bandits(*arguments)
+    assert reply.code == 0
+    assert "not seen" in reply.out
+    assert "No policy would notice in time" in reply.out
+    bound = json.loads(bandits(*arguments, "--json").out, parse_constant=pytest.fail)
+    assert (bound["value"], bound["regret"], bound["status"], bound["binding"]) == (None, None, "infinite", [1])
 
 
 def test_full_feedback_is_free(bandits):
-    answer = bandits("bound", "--means", "1,0.7", "--sigma", "1,1;1,1", "--horizon", 50)
-    assert answer.code == 0
-    assert "more slowly than ln T" in answer.out
+    reply = bandits("bound", "--means", "1,0.7", "--sigma", "1,1;1,1", "--horizon", 50)
+    assert reply.code == 0
+    assert "more slowly than ln T" in reply.out
 
 
 def test_equal_arms_cost_nothing(bandits):
@@ -93,9 +93,9 @@ def test_equal_arms_cost_nothing(bandits):
 
 def test_the_example_of_the_help_text_works(bandits):
     lines = bandits("bound", "--help").out.split("Example: bandits ")[1].split("\n\n")[0]
-    answer = bandits(*shlex.split(lines))
-    assert answer.code == 0
-    assert "regret by T" in answer.out
+    reply = bandits(*shlex.split(lines))
+    assert reply.code == 0
+    assert "regret by T" in reply.out
 
 
 WRONG = {
@@ -112,7 +112,7 @@ WRONG = {
     "no such file": (["means.csv", "1"], "--means: cannot read means.csv: No such file"),
     "a folder": (["1,0", "./"], "--sigma: cannot read ./: Is a directory"),
     "no Parquet": (["1,0", "none.parquet"], "--sigma: cannot read none.parquet: No such file"),
-    "kind": (["1,0", "1", "--program", "exact"], "--program must be lp or graves_lai, got 'exact'"),
+    "program": (["1,0", "1", "--program", "exact"], "'exact' is not one of 'lp', 'graves_lai'"),
 }
 
 
@@ -121,10 +121,10 @@ def test_numbers_are_never_taken_for_the_name_of_a_file(bandits):
     Path("1").write_text("not a number")
     means = ",".join(str(1 / k) for k in range(1, 22))
     assert len(means) > 255
-    answer = bandits("bound", "--means", means, "--sigma", "1")
-    assert answer.code == 0, answer.err
-    answer = bandits("bound", "--means", f"{means},x", "--sigma", "1")
-    assert "--means: 'x' in row 1, column 22 is not a number" in answer.err
+    reply = bandits("bound", "--means", means, "--sigma", "1")
+    assert reply.code == 0, reply.err
+    reply = bandits("bound", "--means", f"{means},x", "--sigma", "1")
+    assert "--means: 'x' in row 1, column 22 is not a number" in reply.err
 
 
 def test_a_file_without_an_ending_is_read_where_there_is_one(bandits):
@@ -135,19 +135,19 @@ def test_a_file_without_an_ending_is_read_where_there_is_one(bandits):
 def test_a_bad_file_is_named_with_the_row_and_column(bandits):
     Path("sigma.csv").write_text("1,1\n1,x\n")
     Path("means.csv").write_text("1,,0\n")
-    answer = bandits("bound", "--means", "1,0", "--sigma", "sigma.csv")
-    assert answer.err.startswith("error: --sigma: sigma.csv: row 2, column 2: 'x' is not a number; ")
-    assert answer.err.count("\n") == 1
-    answer = bandits("bound", "--means", "means.csv", "--sigma", "1")
-    assert "means.csv: number 2 is empty" in answer.err
+    reply = bandits("bound", "--means", "1,0", "--sigma", "sigma.csv")
+    assert reply.err.startswith("error: --sigma: sigma.csv: row 2, column 2: 'x' is not a number; ")
+    assert reply.err.count("\n") == 1
+    reply = bandits("bound", "--means", "means.csv", "--sigma", "1")
+    assert "means.csv: number 2 is empty" in reply.err
 
 
 @pytest.mark.parametrize("what", WRONG)
 def test_bad_input_gets_one_line_and_status_2(bandits, what):
     (means, sigma, *rest), fact = WRONG[what]
-    answer = bandits("bound", "--means", means, "--sigma", sigma, *rest)
-    assert answer.code == 2
-    assert fact in answer.err
-    assert answer.err.startswith("error: ")
-    assert answer.err.count("\n") == 1
-    assert answer.out == ""
+    reply = bandits("bound", "--means", means, "--sigma", sigma, *rest)
+    assert reply.code == 2
+    assert fact in reply.err
+    assert reply.err.startswith("error: ")
+    assert reply.err.count("\n") == 1
+    assert reply.out == ""

@@ -21,12 +21,12 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
     refused = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", "--visitors", 999)
     assert re.search("180 visitors.*999.*--visitors", refused.err)
     run = tmp_path / "run"
-    answer = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", *SMALL, "--out", run)
-    assert answer.code == 0, answer.err
-    assert re.match("Show a .* 100 per 1,000 .* 50", answer.out)
-    assert "400 visitors, 2 arms, 20 clicks" in answer.out
-    assert "what was shown" in answer.out
-    assert "Known of visitors: nothing." in answer.out
+    reply = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", *SMALL, "--out", run)
+    assert reply.code == 0, reply.err
+    assert re.match("Show a .* 100 per 1,000 .* 50", reply.out)
+    assert "400 visitors, 2 arms, 20 clicks" in reply.out
+    assert "what was shown" in reply.out
+    assert "Known of visitors: nothing." in reply.out
     assert bandits("report", run).code == 0
     page = (run / "report.html").read_text()
     assert "mean reward" in page
@@ -36,10 +36,10 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
 def test_a_log_that_is_too_short_for_policies_still_says_how_the_arms_did(bandits, tmp_path):
     (tmp_path / "sales.csv").write_text("offer,spent\nbundle,30\nsingle,20\nbundle,0\nsingle,21\n")
     command = ("clicks", tmp_path / "sales.csv", "--action", "offer", "--reward", "spent", "--propensity", "equal")
-    answer = bandits(*command)
-    assert answer.code == 0, answer.err
-    assert "single looks best, with 20.5 per visitor" in answer.out
-    assert "too few visitors" in answer.out
+    reply = bandits(*command)
+    assert reply.code == 0, reply.err
+    assert "single looks best, with 20.5 per visitor" in reply.out
+    assert "too few visitors" in reply.out
     result = json.loads(bandits(*command, "--json").out)
-    assert [(one["arm"], one["per_1000"]) for one in result["arms"]] == [("single", 20_500), ("bundle", 15_000)]
+    assert [(row["arm"], row["per_1000"]) for row in result["arms"]] == [("single", 20_500), ("bundle", 15_000)]
     assert result["run"] is None

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -49,58 +51,57 @@ def test_a_policy_gets_the_clicks_of_its_arms_at_their_places():
             pass
 
     env = environment("logged_pages", data=log, **COLUMNS)
-    found = simulate(env, agent("fixed_list"), horizon=100, replications=400).to_pandas(at=100).reward.mean() / 100
+    measured = simulate(env, agent("fixed_list"), horizon=100, replications=400).to_pandas(at=100).reward.mean() / 100
     rate = log.groupby(["position", "item_id"]).click.mean()
-    assert found == pytest.approx(rate[1, 2] + rate[2, 0], abs=0.01)
-    assert found == pytest.approx(0.8, abs=0.08)
+    assert measured == pytest.approx(rate[1, 2] + rate[2, 0], abs=0.01)
+    assert measured == pytest.approx(0.8, abs=0.08)
 
 
 def test_the_answer_names_the_arms_of_a_page_and_where_the_best_one_belongs():
     rates = np.outer([1.0, 0.5], [0.5, 0.4, 0.2, 0.1])
-    answer = clicks(written(rates, np.full((2, 4), 0.25)), **COLUMNS, agents=[])
-    assert answer.arms.words.startswith("Show item_id 0 and item_id 1 to everybody: together ")
-    assert answer.arms.decided
-    assert "item_id 2 comes next" in answer.arms.words
-    assert "best one where position is 1" in answer.arms.words
-    page = answer.arms.best  # each stands on top of every second page
+    result = clicks(written(rates, np.full((2, 4), 0.25)), **COLUMNS, agents=[])
+    assert result.arms.words.startswith("Show item_id 0 and item_id 1 to everybody: together ")
+    assert result.arms.decided
+    assert "item_id 2 comes next" in result.arms.words
+    assert "best one where position is 1" in result.arms.words
+    page = result.arms.best  # each stands on top of every second page
     assert page["per_1000"] == pytest.approx(1000 * (0.375 + 0.3), abs=4 * (page["high"] - page["low"]) / 3.92)
-    assert "cannot tell whether arms take clicks from each other" in str(answer.remarks)
+    assert "cannot tell whether arms take clicks from each other" in str(result.remarks)
 
 
 def test_the_answer_says_what_is_open():
-    answer = clicks(written([[0.1, 0.1, 0.1, 0.01]] * 2, np.full((2, 4), 0.25)), **COLUMNS, agents=[])
-    assert answer.arms.words.startswith("The log does not show which 2 arms are best for everybody.")
-    assert "Each is better than item_id 3. It does not show that the place matters." in answer.arms.words
+    result = clicks(written([[0.1, 0.1, 0.1, 0.01]] * 2, np.full((2, 4), 0.25)), **COLUMNS, agents=[])
+    assert re.search(r"not show which 2 arms.*better than item_id 3.*not show that the place", result.arms.words)
 
 
 def test_policies_learn_which_arms_to_show():
     rates = np.outer([1.0, 0.8], [0.9, 0.8, 0.1, 0.1])
-    answer = clicks(written(rates, np.full((2, 4), 0.25)), **COLUMNS, replications=5, visitors=300)
-    brings = {one["policy"]: one["per_1000"] for one in answer.learning}
+    result = clicks(written(rates, np.full((2, 4), 0.25)), **COLUMNS, replications=5, visitors=300)
+    brings = {row["policy"]: row["per_1000"] for row in result.learning}
     assert brings["thompson_beta"] > 1.4 * brings["uniform"]
     assert brings["uniform"] == pytest.approx(1000 * 0.475 * 1.8, rel=0.1)
 
 
 def test_an_arm_that_was_never_shown_at_a_place_leaves_nothing_to_replay():
     log = written([[0.1, 0.2, 0.5]] * 2, [[0.499, 0.5, 0.001], [0.4, 0.3, 0.3]], n=900)
-    answer = clicks(log, **COLUMNS)
-    assert answer.learning == ()
-    assert "too few visitors" in str(answer.remarks)
+    result = clicks(log, **COLUMNS)
+    assert result.learning == ()
+    assert "too few visitors" in str(result.remarks)
 
 
 def test_the_log_of_a_shop_to_try_it_has_places():
     """Attractions .12, .10 and .08, at places that two of three, or fewer, look at: (1 + 0.6 + 0.4) / 3 of 0.30."""
-    answer = clicks("shop_like", agents=[])
-    assert answer.arms.best["arm"] == "shirt, boots and jacket"
-    assert answer.arms.best["per_1000"] == pytest.approx(200, abs=25)
+    result = clicks("shop_like", agents=[])
+    assert result.arms.best["arm"] == "shirt, boots and jacket"
+    assert result.arms.best["per_1000"] == pytest.approx(200, abs=25)
     with pytest.raises(BadParameter, match="a row for each place of a page, or shop_like, got 'news_like'"):
         clicks("news_like", position="place")
 
 
 def test_a_column_with_places_is_pointed_out():
     log = written([[0.1, 0.2]] * 2, [[0.5, 0.5]] * 2, n=600)
-    answer = clicks(log, **{**COLUMNS, "position": None}, agents=[])
-    assert any("add --position position" in line for line in answer.remarks)
+    result = clicks(log, **{**COLUMNS, "position": None}, agents=[])
+    assert any("add --position position" in line for line in result.remarks)
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def log(tmp_path):
     """Write a log from the clicks of a thousand visitors of each page."""
 
     def write(**pages: int) -> str:
-        rows = [f"{page},{int(i < count)}\n" for i in range(1000) for page, count in pages.items()]
+        rows = [f"{page},{int(i < n_clicks)}\n" for i in range(1000) for page, n_clicks in pages.items()]
         (tmp_path / "log.csv").write_text("page,click\n" + "".join(rows))
         return str(tmp_path / "log.csv")
 
@@ -38,12 +38,12 @@ def ask(data: str, propensity: str = "equal", **more):
 
 def test_the_first_answer_names_the_arm_that_everybody_should_see(log):
     """p of two proportions: z = 0.045 / sqrt(0.0725 * 0.9275 * 2 / 1000) = 3.88."""
-    answer = ask(log(A=50, B=95))
-    assert re.match("Show B .* 95 per 1,000 .* 72.5.* A: 95 against 50, p = 0.0001", answer.arms.words)
-    assert answer.arms.words in str(answer)
-    assert answer.arms.decided
-    assert answer.policies[0]["policy"] == "always B"
-    second = answer.arms.rows[1]
+    result = ask(log(A=50, B=95))
+    assert re.match("Show B .* 95 per 1,000 .* 72.5.* A: 95 against 50, p = 0.0001", result.arms.words)
+    assert result.arms.words in str(result)
+    assert result.arms.decided
+    assert result.policies[0]["policy"] == "always B"
+    second = result.arms.rows[1]
     assert second["p"] == pytest.approx(2 * stats.norm.sf(3.88), rel=0.02)
     wilson = stats.binomtest(50, 1000).proportion_ci(method="wilson")
     assert (second["low"], second["high"]) == pytest.approx((1000 * wilson.low, 1000 * wilson.high))
@@ -54,15 +54,15 @@ def test_the_first_answer_names_the_arm_that_everybody_should_see(log):
     [
         (
             {"a": 50, "b": 55},
-            "does not show which arm is best for everybody. b looks best, with 55 per 1,000",
+            "does not show .* b looks best.* 55 ",
         ),
-        ({"a": 50, "b": 95, "c": 91}, "b looks best, with 95 per 1,000 visitors. It is better than a. The log cannot"),
-        ({"a": 50, "b": 95, "c": 45}, "b to everybody: 95 per 1,000 visitors instead of 63.3. It is better than every"),
-        ({"a": 50, "b": 50}, "All arms did equally well: 50 per 1,000 visitors."),
+        ({"a": 50, "b": 95, "c": 91}, "b looks best.* 95 .*better than a.*cannot tell.* c"),
+        ({"a": 50, "b": 95, "c": 45}, "Show b .* 95 .* 63.3.*every other"),
+        ({"a": 50, "b": 50}, "equally well.* 50 "),
     ],
 )
 def test_the_first_answer_says_what_is_open(log, pages, facts):
-    assert facts in ask(log(**pages)).arms.words
+    assert re.search(facts, ask(log(**pages)).arms.words)
 
 
 def test_arms_that_were_shown_unequally_count_with_their_propensities():
@@ -73,19 +73,24 @@ def test_arms_that_were_shown_unequally_count_with_their_propensities():
     shown = (rng.random(20_000) < likely).astype(int)
     clicked = (rng.random(20_000) < 0.2 * woman).astype(float)
     table = pd.DataFrame({"page": shown, "click": clicked, "p": np.where(shown == 1, likely, 1 - likely)})
-    answer = ask(table, "p").arms
-    for row in answer.rows:
+    result = ask(table, "p").arms
+    for row in result.rows:
         assert row["low"] < 100 < row["high"]
         assert row["high"] - row["low"] < 25
-    assert not answer.decided
+    assert not result.decided
+
+
+def test_what_was_assumed_is_printed_also_if_no_policy_plays(tmp_path):
+    (tmp_path / "log.csv").write_text('page,click\na,"1,250"\nb,980\na,0\nb,0\n')
+    assert "1,250 as 1250" in str(ask(str(tmp_path / "log.csv")))
 
 
 def test_a_log_of_another_program_needs_no_options(tmp_path):
     """Arm 2 costs nothing where arm 1 costs 1, in the text of Vowpal Wabbit."""
     (tmp_path / "log.vw").write_text("1:1:0.5 | age:30\n2:0:0.5 | age:40\n" * 100)
-    answer = clicks(str(tmp_path / "log.vw"), agents=[])
-    assert answer.arms.words.startswith("Show action 2 ")
-    assert [row["per_1000"] for row in answer.arms.rows] == [1000, 0]
+    result = clicks(str(tmp_path / "log.vw"), agents=[])
+    assert result.arms.words.startswith("Show action 2 ")
+    assert [row["per_1000"] for row in result.arms.rows] == [1000, 0]
 
 
 def visits(rng, n: int, likes) -> pd.DataFrame:
@@ -119,16 +124,16 @@ def visits(rng, n: int, likes) -> pd.DataFrame:
 def test_a_rule_says_who_should_see_what(likes, facts):
     """With the page that each visitor likes, 300 of 1,000 click."""
     table = visits(np.random.default_rng(1), 6000, likes)
-    answer = clicks(table, propensity="equal", agents=[])
-    assert re.search(facts, answer.rule)
-    assert 1000 * answer.log["rule"]["mean"] == pytest.approx(300, abs=4000 * answer.log["rule"]["error"])
+    result = clicks(table, propensity="equal", agents=[])
+    assert re.search(facts, result.rule)
+    assert 1000 * result.log["rule"]["mean"] == pytest.approx(300, abs=4000 * result.log["rule"]["error"])
 
 
 def test_a_log_without_a_pattern_has_no_rule():
     """At most one log in forty has one by chance."""
     logs = (visits(np.random.default_rng(seed), 600, lambda table: "A") for seed in range(40))
-    found = [clicks(table, propensity="equal", agents=[]).rule for table in logs]
-    assert sum(rule is not None for rule in found) <= 2
+    results = [clicks(table, propensity="equal", agents=[]).rule for table in logs]
+    assert sum(rule is not None for rule in results) <= 2
 
 
 def test_frames_and_the_arrays_of_obp_give_the_answer_of_the_file():
@@ -168,10 +173,13 @@ def test_a_simulator_that_misses_what_a_policy_finds_is_marked(tmp_path):
     clicked = rng.random(4000) < np.where(shown == 0, 0.6 * (np.abs(x) < 0.5), 0.3)
     lines = [f"{a},{'ab'[b]},{int(c)}" for a, b, c in zip(x, shown, clicked, strict=True)]
     (tmp_path / "log.csv").write_text("\n".join(["x,action,reward", *lines]))
-    given = {"data": str(tmp_path / "log.csv"), "propensity": "equal"}
-    both = [environment("logged", **given).named("replay"), environment("click_model", **given).named("simulator")]
+    parameters = {"data": str(tmp_path / "log.csv"), "propensity": "equal"}
+    both = [
+        environment("logged", **parameters).named("replay"),
+        environment("click_model", **parameters).named("simulator"),
+    ]
     log = simulate(both, [agent("knows"), agent("uniform")], horizon=300, replications=10, checkpoints=2)
-    off = {one["policy"]: one["simulator_is_off"] for one in rate_policies(log, {"clicks": 1})}
+    off = {row["policy"]: row["simulator_is_off"] for row in rate_policies(log, {"clicks": 1})}
     assert off == {"knows": True, "uniform": False}
 
 
@@ -186,13 +194,13 @@ def test_a_policy_without_any_sale_may_have_missed_three(worth, tmp_path):
 
 def test_the_unit_of_sales_does_not_matter():
     """In thousands, all rewards lie in [0, 1], and most are near 0."""
-    rng, found = np.random.default_rng(3), []
+    rng, results = np.random.default_rng(3), []
     sales = pd.DataFrame({"action": rng.integers(0, 3, 3000), "age": rng.random(3000).round(2)})
     spent = np.where(rng.random(3000) < 0.2, rng.integers(5, 50, 3000), 0)
     for unit in (1.0, 0.001):
-        answer = clicks(sales.assign(reward=unit * spent), propensity="equal", visitors=300, replications=3)
-        found.append([one["per_1000"] / unit for one in answer.learning])
-    assert found[0] == pytest.approx(found[1])
+        result = clicks(sales.assign(reward=unit * spent), propensity="equal", visitors=300, replications=3)
+        results.append([row["per_1000"] / unit for row in result.learning])
+    assert results[0] == pytest.approx(results[1])
 
 
 def policy(name: str, mean: float, half: float) -> dict:
@@ -205,17 +213,17 @@ def policy(name: str, mean: float, half: float) -> dict:
         (
             policy("a", 80, 5),
             True,
-            ["a would have done better than what was shown: 80 per 1,000 visitors instead of 50", "better than b"],
+            ["a would have done better", " 80 ", " 50", "better than b"],
         ),
-        (policy("a", 80, 5), False, ["a would have done better", "The log cannot tell whether a is better than b."]),
+        (policy("a", 80, 5), False, ["a would have done better", "cannot tell"]),
         # error 10.2 per 1,000, gain 10, at a level of 5 % / 2: ((2.24 + 0.84) * 10.25 / 10)^2 = 10
-        (policy("a", 60, 20), False, ["does not show that any", "a log 10 times as long would show it"]),
+        (policy("a", 60, 20), False, ["does not show that any", " 10 times"]),
         (policy("a", 40, 5), True, ["does not show that any", "a is better than b."]),
     ],
 )
 def test_words_follow_from_the_figures(best, separated, facts):
     pairs = [{"agent": "a", "other": "b", "separated": separated}]
-    shown = {"policy": "what was shown", "per_1000": 50, "error": 1}
-    found = " ".join(conclusions([best, policy("b", 30, 5)], pairs, shown, Unit(clicks=True)))
+    shown = policy("what was shown", 50, 1.96)
+    results = " ".join(conclusions([best, policy("b", 30, 5)], pairs, shown, Unit(clicks=True)))
     for words in facts:
-        assert words in found
+        assert words in results

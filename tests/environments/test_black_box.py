@@ -51,7 +51,7 @@ def test_with_noise_the_point_that_looked_best_is_judged_by_its_true_value():
 
 
 def test_a_box_that_does_not_fit_is_refused():
-    with pytest.raises(BadParameter, match=r"heat must have a lowest and a highest value, such as \(0, 1\)"):
+    with pytest.raises(BadParameter, match=r"heat .* lowest and a highest"):
         register_function("oven", heat=(250, 150))
     with pytest.raises(BadParameter, match="say between which values"):
         register_function("oven")

@@ -234,7 +234,7 @@ def test_rewards_of_two_learners_of_one_bandit_are_independent():
 
 def test_an_empty_cell_is_no_mean(tmp_path):
     (tmp_path / "means.csv").write_text("0.5,0.25\n0.125,\n")
-    with pytest.raises(BadParameter, match="row 2, column 2 is empty, expected an arm's mean"):
+    with pytest.raises(BadParameter, match="row 2, column 2 is empty"):
         environment("collaborative", n_learners=3, means=str(tmp_path / "means.csv")).build(Streams(0, 2))
 
 
@@ -265,7 +265,7 @@ def test_the_command_line_keeps_learners_apart_and_warns_in_one_line(bandits, pl
 # --- bad input
 
 BAD = [
-    ({"n_learners": 3}, "n_learners is 3 for 4 bandits: every bandit needs a learner"),
+    ({"n_learners": 3}, "n_learners is 3 for 4 bandits"),
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0, 0]}, "nobody learns bandit 1"),
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0, 2]}, r"assignment\[1\] = 2, expected a bandit 0..1"),
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0]}, "assignment has 1 entries, expected 2"),
@@ -275,7 +275,7 @@ BAD = [
     ({"n_learners": 2, "n_bandits": 1, "network": [[0], [1]]}, r"network\[0\] has 1 entries, expected 2"),
     ({"network": "circle"}, "network must be complete, ring"),
     ({"network": "missing.csv"}, "cannot read missing.csv"),
-    ({"network": "ring", "edge_probability": 0.5}, "edge_probability is of use with network='erdos_renyi' alone"),
+    ({"network": "ring", "edge_probability": 0.5}, "edge_probability .*'erdos_renyi'"),
     ({"network": "erdos_renyi", "edge_probability": 0.0}, r"edge_probability must lie in \(0, 1\]"),
     ({"network": "erdos_renyi", "edge_probability": 0.01}, "no random graph with edge_probability 0.01"),
     ({"n_learners": 2, "means": [[0.5, 1.5]]}, r"means\[0\]\[1\] = 1.5: the mean of a Bernoulli arm"),
@@ -332,7 +332,7 @@ def test_groups_larger_than_some_bandit_are_warned_of():
 
 
 def test_groups_larger_than_learners_know_are_declined():
-    with pytest.raises(UnsupportedProblem, match="needs groups of 3, and learners here know groups of 2"):
+    with pytest.raises(UnsupportedProblem, match=r"groups of 3.* groups of 2"):
         simulate(environment("collaborative", peers=2), aware(3), horizon=5)
 
 

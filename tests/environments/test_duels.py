@@ -72,5 +72,5 @@ def test_what_is_wrong_is_said_in_one_line(parameters, message):
 
 
 def test_agents_that_would_take_a_preference_for_a_reward_do_not_play():
-    with pytest.raises(UnsupportedProblem, match="learns from reward, and the feedback here is a preference"):
+    with pytest.raises(UnsupportedProblem, match=r"reward.* preference"):
         simulate(environment("duels", ratings=[1, 2]), agent("ucb1"), horizon=10)

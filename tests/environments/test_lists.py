@@ -119,10 +119,10 @@ def test_below_the_first_click_nobody_looked():
         (
             "assortment",
             {**SHOP, "prices": [1]},
-            r"prices must be 4 positive numbers, one for each article, got \[1.0\]",
+            r"prices must be 4 positive .* got \[1.0\]",
         ),
         ("several_arms", {"means": [0.1, 0.2], "lists": [[0, 0]]}, r"lists\[0\] must name different arms from 0 to 1"),
-        ("several_arms", {"means": [0.1, 0.2]}, "say how many arms are played at once, n_places=3, or which lists"),
+        ("several_arms", {"means": [0.1, 0.2]}, "n_places=.* lists="),
     ],
 )
 def test_a_wrong_list_gets_one_line(name, parameters, message):

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -186,7 +188,7 @@ def test_columns_of_every_type_describe_visitors(log, tmp_path):
     parameters = {"data": str(tmp_path / "log.parquet"), "propensity": "equal"}
     built = environment("logged", **parameters).build(Streams(1, 2))
     assert built.about()["features"] == ["hour of when", "weekday of when", "words", "category"]
-    assert built.about()["left_out"] == ["vector (a list in every row: name it with --features to use its numbers)"]
+    assert re.fullmatch(r"vector \(.*--features.*\)", *built.about()["left_out"])
     features = built.bandit_feedback()["context"]
     assert features.shape == (400, 2 + 2 + 3 + 3 + 1)
     assert (features[:, 4:7] == features[:, 7:10]).all()

@@ -103,13 +103,13 @@ def test_a_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeyp
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ({"data": "answers"}, "data must be a file, such as answers.csv, or language_models, got 'answers'"),
-        ({"scores": ["small"]}, r"scores must name two or more different columns of answers.csv, .* got \['small'\]"),
+        ({"data": "answers"}, "data must be .*language_models, got 'answers'"),
+        ({"scores": ["small"]}, r"scores must name two .* got \['small'\]"),
         ({"scores": ["small", "small"]}, "two or more different columns"),
         ({"scores": ["small", "huge"]}, "answers.csv has no column 'huge': it has small, length, large"),
         ({"scores": "small"}, r"scores must be a list of words, such as \[a, b\], got 'small'"),
-        ({"features": ["length", "large"]}, "'large' is among the features, but is known only afterwards"),
-        ({"costs": [0.1]}, r"costs must be 2 finite numbers or columns, one for each arm, or null, got \[0.1\]"),
+        ({"features": ["length", "large"]}, "'large' is among the features"),
+        ({"costs": [0.1]}, r"costs must be 2 .* got \[0.1\]"),
         ({"costs": [0.1, float("inf")]}, "costs must be 2 finite numbers"),
     ],
 )

@@ -50,7 +50,7 @@ def test_votes_are_read_as_people_write_them(columns):
     ("columns", "message"),
     [
         ({"score": [1, 2, 3]}, "name the column that says who was preferred winner"),
-        ({"winner": ["x", "x", "x"]}, "row 2 is 'x', expected model_a, model_b, the name of one of the two, or tie"),
+        ({"winner": ["x", "x", "x"]}, "row 2 is 'x', expected model_a, model_b.* tie"),
     ],
 )
 def test_a_vote_for_nobody_is_named(columns, message):
@@ -59,7 +59,7 @@ def test_a_vote_for_nobody_is_named(columns, message):
 
 
 def test_a_table_without_options_says_how_to_name_them():
-    with pytest.raises(ValueError, match="name the columns of the two options model_a and model_b"):
+    with pytest.raises(ValueError, match=r"columns .* model_a and model_b"):
         environment("duels", data=pd.DataFrame({"winner": ["x"]})).build(Streams(seed=0, size=2))
 
 

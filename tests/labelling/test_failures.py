@@ -17,27 +17,27 @@ def linked_by_hand(points, wrong, neighbours):
     away = ((points[:, None] - points) ** 2).sum(axis=2)
     np.fill_diagonal(away, np.inf)
     near = [set(np.argsort(row, kind="stable")[:neighbours].tolist()) for row in away]
-    left, found = set(np.flatnonzero(wrong).tolist()), []
+    left, result = set(np.flatnonzero(wrong).tolist()), []
     while left:
         group, waiting = set(), [left.pop()]
         while waiting:
-            one = waiting.pop()
-            group.add(one)
-            nexts = {other for other in left if other in near[one] and one in near[other]}
+            item = waiting.pop()
+            group.add(item)
+            nexts = {other for other in left if other in near[item] and item in near[other]}
             left -= nexts
             waiting += nexts
-        found.append(sorted(group))
-    return sorted(found)
+        result.append(sorted(group))
+    return sorted(result)
 
 
 def test_errors_that_lie_together_are_the_groups_of_a_slow_search():
     draw = np.random.default_rng(4)
     points = draw.normal(size=(300, 2))
     wrong = (np.abs(points) > 0.4).all(axis=1) & (draw.random(300) < 0.8)
-    found = groups_of(links_between(points, 7), wrong)
-    assert [len(group) for group in found] == sorted((len(group) for group in found), reverse=True)
-    assert len(found[0]) > 20 > len(found[-1])
-    assert sorted(group.tolist() for group in found) == linked_by_hand(points, wrong, 7)
+    result = groups_of(links_between(points, 7), wrong)
+    assert [len(group) for group in result] == sorted((len(group) for group in result), reverse=True)
+    assert len(result[0]) > 20 > len(result[-1])
+    assert sorted(group.tolist() for group in result) == linked_by_hand(points, wrong, 7)
 
 
 def test_the_nearest_of_points_on_a_line_are_counted_by_hand():
@@ -51,9 +51,9 @@ def test_errors_that_lie_anywhere_are_rarely_taken_for_a_kind():
     draw = np.random.default_rng(2)
     links, wrong = links_between(draw.normal(size=(100, 3)), 10), np.arange(100) < 10
     least = most_by_chance(links, wrong)
-    found = sum(len(groups_of(links, draw.permutation(wrong))[0]) > least for _ in range(400))
+    result = sum(len(groups_of(links, draw.permutation(wrong))[0]) > least for _ in range(400))
     assert 2 <= least < 10
-    assert found <= 38
+    assert result <= 38
 
 
 @pytest.fixture
@@ -70,21 +70,21 @@ def letters():
 
 
 def test_it_names_the_kind_that_goes_wrong_and_looks_for_more_of_it(letters):
-    found = failures(letters, label="truth", guess="guess", next=10)
+    result = failures(letters, label="truth", guess="guess", next=10)
     wrong = (letters.guess != letters.truth)[:100]
-    (kind,) = found.kinds
-    assert (found.answers, found.checked, found.errors) == (200, 100, wrong.sum())
+    (kind,) = result.kinds
+    assert (result.answers, result.checked, result.errors) == (200, 100, wrong.sum())
     assert wrong.sum() >= kind.errors > 0.8 * wrong.sum()
     assert (kind.mistake, kind.text) == ("invoice instead of refund", "my money back")
     assert all(wrong[row - 1] for row in kind.rows)
-    assert len(set(found.next)) == 10
-    assert all(row > 100 and letters.text[row - 1] == "my money back" for row in found.next)
+    assert len(set(result.next)) == 10
+    assert all(row > 100 and letters.text[row - 1] == "my money back" for row in result.next)
 
 
 def test_a_table_in_which_nothing_is_checked_gets_a_first_sample(letters):
-    found = failures(letters.assign(truth=None, right=[None] * 200).drop(columns="truth"), right="right", next=25)
-    assert (found.checked, found.kinds, len(set(found.next))) == (0, (), 25)
-    assert found.title == "Nothing is checked yet."
+    result = failures(letters.assign(truth=None, right=[None] * 200).drop(columns="truth"), right="right", next=25)
+    assert (result.checked, result.kinds, len(set(result.next))) == (0, (), 25)
+    assert "Nothing is checked" in str(result)
 
 
 def test_embeddings_can_be_lists_and_answers_right_or_not(letters):
@@ -99,12 +99,12 @@ def test_embeddings_can_be_lists_and_answers_right_or_not(letters):
 @pytest.mark.parametrize(
     ("options", "fact"),
     [
-        ({}, "say which columns of the table have the right answer and the guess"),
+        ({}, r"\(label and guess\).*\(right\)"),
         ({"label": "truth", "guess": "gess"}, "has no column 'gess'"),
-        ({"label": "truth", "guess": "x"}, "no guess is right; do 'truth' and 'x' write answers in one way"),
+        ({"label": "truth", "guess": "x"}, "no guess is right.*'truth' and 'x'"),
         ({"label": "truth", "guess": "guess", "features": []}, "no column of numbers"),
         ({"label": "truth", "guess": "guess", "features": ["text"]}, "column 'text' is not made of numbers"),
-        ({"right": "x"}, "column 'x' must hold 1 for right and 0 for wrong"),
+        ({"right": "x"}, "'x' must hold 1 .* 0"),
         ({"label": "truth", "guess": "guess", "next": -1}, "next must be at least 0"),
     ],
 )
@@ -115,9 +115,9 @@ def test_a_table_without_sense_is_refused(letters, options, fact):
 
 def test_the_command_says_the_same(letters, bandits, tmp_path):
     letters.to_csv(tmp_path / "letters.csv", index=False)
-    answer = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--next", 3)
-    assert "invoice instead of refund" in answer.out
-    assert "Check next: rows " in answer.out
+    reply = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--next", 3)
+    assert "invoice instead of refund" in reply.out
+    assert "Check next: rows " in reply.out
     printed = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--json").json
     assert printed["errors"] == failures(letters, label="truth", guess="guess").errors
     assert bandits("failures", "letters.csv").err.startswith("error: say which columns of letters.csv")

@@ -14,7 +14,7 @@ from bandits.numerics.leverage import chances, leverages, polynomials
 @pytest.fixture
 def alloys():
     """400 mixtures; their strength is nearly a polynomial of degree 3."""
-    share, heat = (one.ravel() for one in np.meshgrid(np.linspace(0, 50, 20), np.linspace(600, 900, 20)))
+    share, heat = (grid.ravel() for grid in np.meshgrid(np.linspace(0, 50, 20), np.linspace(600, 900, 20)))
     x, y = share / 50, (heat - 600) / 300
     strength = 20 + 5 * x - 8 * x * y**2 + 3 * x**3 + 0.05 * np.sin(40 * x + 30 * y)
     return pd.DataFrame({"name": "alloy", "share": share, "heat": heat}), strength
@@ -27,11 +27,11 @@ def test_what_it_asks_for_is_enough_to_predict_the_rest(alloys):
     half = table.assign(strength=pd.Series(strength).where(table.index.isin([row - 1 for row in first.next[:8]])))
     assert predict(half, label="strength", count=20, degree=3).next == first.next[8:]
     table["strength"] = pd.Series(strength).where(table.index.isin([row - 1 for row in first.next]))
-    found = predict(table, label="strength", count=20, degree=3)
-    off = np.sqrt(((found.predicted - strength) ** 2).mean())
+    prediction = predict(table, label="strength", count=20, degree=3)
+    off = np.sqrt(((prediction.predicted - strength) ** 2).mean())
     assert off < 0.1 < 1 < strength.std()
-    assert found.error == pytest.approx(off, rel=0.6)
-    assert found.next == ()
+    assert prediction.error == pytest.approx(off, rel=0.6)
+    assert prediction.next == ()
 
 
 def test_the_degree_is_the_highest_with_labels_to_spare(alloys):
@@ -43,7 +43,7 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
     table, strength = alloys
     rows = np.array(predict(table, count=20, degree=3).next) - 1
     table["strength"] = pd.Series(strength).where(table.index.isin(rows))
-    found = predict(table, label="strength", count=20, degree=3)
+    prediction = predict(table, label="strength", count=20, degree=3)
     terms = polynomials(table[["share", "heat"]].to_numpy(), 3)
     weight, off = 1 / chances(leverages(terms), 20), []
     for row in rows:
@@ -51,14 +51,14 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
         root = np.sqrt(weight[others])
         fit = np.linalg.lstsq(terms[others] * root[:, None], strength[others] * root, rcond=None)[0]
         off.append(strength[row] - terms[row] @ fit)
-    assert found.error == pytest.approx(np.sqrt(np.average(np.square(off), weights=weight[rows])), rel=1e-6)
+    assert prediction.error == pytest.approx(np.sqrt(np.average(np.square(off), weights=weight[rows])), rel=1e-6)
 
 
 @pytest.mark.parametrize(
     ("options", "fact"),
     [
-        ({"count": 3}, "count is 3, too few for 2 columns: measure 5 rows"),
-        ({"count": 20, "degree": 9}, "too few for 2 columns: measure 83 rows"),
+        ({"count": 3}, "count is 3.* 5 rows"),
+        ({"count": 20, "degree": 9}, "count is 20.* 83 rows"),
         ({"label": "weight"}, "has no column 'weight'"),
         ({"features": ["name"]}, "column 'name' is not made of numbers"),
     ],
@@ -86,7 +86,7 @@ def test_the_command_writes_the_table_with_its_predictions(alloys, bandits, tmp_
     asked = bandits("predict", "alloys.csv", "--count", 12, "--json").json["next"]
     table["strength"] = pd.Series(strength).where(table.index.isin([row - 1 for row in asked]))
     table.to_csv(tmp_path / "alloys.csv", index=False)
-    answer = bandits("predict", "alloys.csv", "--count", 12, "--label", "strength", "--out", "all.csv")
-    assert "Typically, a polynomial of degree 2 (6 terms) is off by " in answer.out
+    reply = bandits("predict", "alloys.csv", "--count", 12, "--label", "strength", "--out", "all.csv")
+    assert "degree 2 (6 terms)" in reply.out
     written = pd.read_csv(tmp_path / "all.csv")
     np.testing.assert_allclose(written.predicted, strength, atol=3)

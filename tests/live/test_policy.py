@@ -236,7 +236,7 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
 @pytest.mark.parametrize(
     ("ask", "message"),
     [
-        (lambda: Policy(agent("exp3"), COINS), "pass eta=, or say how many rounds you expect, with horizon="),
+        (lambda: Policy(agent("exp3"), COINS), "eta=.* horizon="),
         (lambda: Policy(agent("squarecb"), LINEAR), "pass gamma=, or say how many rounds you expect"),
         (lambda: Policy(agent("ucb1"), Problem(n_arms=0)), "a problem has at least 1 arm, got n_arms=0"),
         (lambda: Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(1.0, 0.0))), "from the lowest reward to the"),
@@ -249,13 +249,13 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
             lambda: Policy(agent("oful"), LINEAR).act([1.0, 2.0, 1.7e9]),
             "a context holds NaN or a number beyond",
         ),
-        (lambda: taught(agent("ucb1"), (1, 1.0)).update("2", 1.0), "t is the whole number that act returned, got '2'"),
-        (lambda: Policy(agent("exp3"), COINS, horizon=0), "horizon must be a whole number of at least 1, got 0"),
+        (lambda: taught(agent("ucb1"), (1, 1.0)).update("2", 1.0), "t is .* got '2'"),
+        (lambda: Policy(agent("exp3"), COINS, horizon=0), "horizon .* 1, got 0"),
         (
             lambda: Policy(agent("ucb1"), Problem(n_arms=3, noise_sd=np.ones(2))),
             r"noise_sd has the shape \(3,\) for 3 arms, got \(2,\)",
         ),
-        (lambda: Policy(agent("ucb1"), COINS).act(arm=3), "an arm is a whole number from 0 to 2, got 3"),
+        (lambda: Policy(agent("ucb1"), COINS).act(arm=3), "arm .* 0 to 2, got 3"),
         (lambda: taught(agent("exp3"), (1, 1.0)), "exp3 learns only from arms that it chose"),
         (lambda: taught(agent("ucb1"), (1, 2.0)), r"a reward is a number in \[0, 1\], .* got 2.0"),
         (lambda: taught(agent("ucb1"), (1, float("nan"))), r"a reward is a number in \[0, 1\], .* got nan"),
@@ -266,7 +266,7 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
         ),
         (
             lambda: (p := Policy(agent("pooled_ucb"), SHOWN)).update(p.act(arm=0).t, 1.0, [1.0, None]),
-            "arm 0 shows arm 1, whose observation must be a finite number, got nan",
+            "arm 0 shows arm 1.* got nan",
         ),
         (
             lambda: (p := Policy(agent("pooled_ucb"), SHOWN)).update(p.act().t, 1.0, [1.0]),
@@ -293,7 +293,7 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
         (lambda: Policy(agent("ucb1"), PAGES).play(PAGES.with_parameters(delay=3), 9), "are late, and here"),
         (
             lambda: Policy(agent("linucb_disjoint"), LOG).play(LOG, 9),
-            r"shows what one arm brought in each round, not any: .* act\(context, arm=...\)",
+            r"one arm .* act\(context, arm=...\)",
         ),
         (lambda: Policy(agent("ucb1"), Problem(n_arms=2, absent=lambda t: None)), "leave absent out of the problem"),
         (

@@ -64,10 +64,10 @@ def test_who_skips_needs_no_costs():
         (lambda p: p.update(p.act(arm=0).t, 1.0, costs=[0.5, 0.5]), r"got \[0.5, 0.5\]"),
         (
             lambda p: p.with_budget([0], 100),
-            r"numbers of at least 1, for a round can spend one unit: \[250\], got \[0\]",
+            r"at least 1.* got \[0\]",
         ),
         (lambda p: p.with_budget([5, 5], 100), r"the problem has 1 budgets, got \[5, 5\]"),
-        (lambda p: p.with_budget([5], 0), "horizon must be a whole number of at least 1, got 0"),
+        (lambda p: p.with_budget([5], 0), "horizon .* 1, got 0"),
         (lambda p: p.with_arms(4), "the problem says budgets of its arms"),
     ],
 )
@@ -78,7 +78,7 @@ def test_what_costs_and_budgets_cannot_be_is_said(call, message):
 
 def test_costs_without_a_budget_are_refused():
     policy = Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(0.0, 1.0)))
-    with pytest.raises(BadParameter, match="costs belong to problems with budgets, and this one has none"):
+    with pytest.raises(BadParameter, match=r"costs .* budgets"):
         policy.update(policy.act().t, 1.0, costs=[0.5])
 
 

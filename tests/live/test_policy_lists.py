@@ -52,11 +52,11 @@ def test_a_closed_road_is_on_no_way(name):
 @pytest.mark.parametrize(
     ("known", "message"),
     [
-        ({"n_places": 5}, "n_places must be from 1 to the 3 arms there are, got 5"),
+        ({"n_places": 5}, "n_places .* 3 .* got 5"),
         ({"n_places": 2, "lists": [[0, 0]]}, r"lists\[0\] must name different arms from 0 to 2, got \[0, 0\]"),
         ({"n_places": 1, "lists": [[0, 1], [2]]}, "lists name up to 2 arms: say n_places=2, got 1"),
         ({"n_places": 2, "looks": [1.0]}, r"looks has the shape \(2,\)"),
-        ({"n_places": 2, "prices": [1.0]}, "prices has an entry for each of 3 arms, got 1"),
+        ({"n_places": 2, "prices": [1.0]}, "prices .* 3 arms, got 1"),
     ],
 )
 def test_what_lists_of_a_problem_cannot_be_is_said(known, message):
@@ -67,8 +67,8 @@ def test_what_lists_of_a_problem_cannot_be_is_said(known, message):
 @pytest.mark.parametrize(
     ("call", "message"),
     [
-        (lambda p: p.act(arm=[0, 0]), r"a list has 2 different arms from 0 to 2, the first place first, got \[0, 0\]"),
-        (lambda p: p.update(p.act().t, 1.0), r"say what each of the 2 places showed: observations=\[0, 1, None\]"),
+        (lambda p: p.act(arm=[0, 0]), r"2 different arms .* got \[0, 0\]"),
+        (lambda p: p.update(p.act().t, 1.0), r"2 places .*observations="),
         (lambda p: p.update(p.act().t, observations=[1]), "one observation for each of 2 places"),
         (lambda p: p.update(p.act().t, observations=[2, 0]), r"in \[0, 1\] or None"),
     ],

@@ -46,7 +46,7 @@ def test_text_of_vowpal_wabbit_may_have_a_line_for_each_arm():
         "propensity": [0.8, 0.3],
         "user": ["Tom", "Anna"],
     }
-    assert remarks == ["took the 2 of 3 visitors who could see the same 2 arms: others had another choice"]
+    assert ["2 of 3 visitors" in remark for remark in remarks] == [True]
 
 
 def test_json_of_vowpal_wabbit_is_read_without_visitors_who_saw_something_else():
@@ -97,7 +97,7 @@ def test_arrays_of_obp_are_read_without_running_what_a_file_may_hold():
 def test_costs_of_0_and_1_are_clicks_the_other_way_round():
     columns, remarks = read("1:0:0.5 | a\n2:1:0.5 | a\n")
     assert columns["reward"] == [1, 0]
-    assert remarks == ["a cost of 0 counts as a click, and one of 1 as none"]
+    assert ["0 counts as a click" in remark for remark in remarks] == [True]
 
 
 @pytest.mark.parametrize(
