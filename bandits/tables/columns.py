@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import unicodedata
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -146,15 +146,20 @@ def _read(column: Any) -> tuple[Any, _Numbers | None, tuple[str, str] | None]:
             words[others.index] = tidy.where(tidy != "", None)
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
     typed = [word for word in words[~texts] if not is_missing(word)]
-    examples, rest = [], words[plain].astype(str)
-    for kind in KINDS:
-        of_kind = rest.str.fullmatch(kind)
-        examples += rest[of_kind].iloc[:1].tolist()
-        rest = rest[~of_kind]
-    read = numbers_in([*words[texts & ~plain], *examples])
+    read = numbers_in([*words[texts & ~plain], *_examples(words[plain].astype(str))])
     if read is None or not (read or typed) or any(not isinstance(cell, int | float) for cell in typed):
         return column, None, _alike(words[texts].dropna()) if len(words) <= MOST_CHOICES else None
     return column, _Numbers(codes, words, plain, read), None
+
+
+def _examples(plain: Any) -> Iterator[str]:
+    """Of some plain cells, the first of each of the `KINDS`."""
+    for kind in KINDS:
+        if plain.empty:
+            return
+        of_kind = plain.str.fullmatch(kind)
+        yield from plain[of_kind].iloc[:1]
+        plain = plain[~of_kind]
 
 
 def _alike(words: Iterable[str]) -> tuple[str, str] | None:

@@ -132,6 +132,7 @@ def test_its_problem_describes_the_arms_and_hides_the_means(spec: Spec):
 def test_reward_and_regret_are_finite_float64_of_shape_B(spec: Spec, size: int):
     env = build(spec, size)
     low, high = env.problem.reward_range or (-math.inf, math.inf)
+    regret_known, may_gain = spec in KNOWN, has_plan(spec)
     for t, action in enumerate(any_actions(env, size=size), start=1):
         env.observe(t)
         feedback = env.step(t, action)
@@ -139,8 +140,8 @@ def test_reward_and_regret_are_finite_float64_of_shape_B(spec: Spec, size: int):
             assert values.dtype == np.float64
             assert values.shape == shape_of(env, size)
         assert np.isfinite(feedback.reward).all()
-        assert np.isfinite(feedback.regret).all() if spec in KNOWN else np.isnan(feedback.regret).all()
-        assert not (feedback.regret < 0).any() or has_plan(spec)
+        assert np.isfinite(feedback.regret).all() if regret_known else np.isnan(feedback.regret).all()
+        assert not (feedback.regret < 0).any() or may_gain
         shown = feedback.reward if env.problem.n_places is None else feedback.observations  # of one arm
         assert (np.isnan(shown) | ((low <= shown) & (shown <= high))).all()
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pickle
 
 import numpy as np
-import pytest
 from environment_examples import (
     HORIZON,
     SEED,
@@ -32,12 +31,14 @@ def test_the_same_seed_gives_the_same_bytes_and_another_seed_others(spec: Spec):
 
 
 @every_example
-@pytest.mark.parametrize(("first", "size"), [(0, 2), (1, 3), (7, 2), (3, 6)])
-def test_any_window_of_replications_gives_the_same_bits(spec: Spec, first: int, size: int):
-    actions = any_actions(build(spec))
-    window = np.s_[..., first : first + size]
-    whole, part = play(build(spec), actions), play(build(spec, size, first), actions[window])
-    assert part.tobytes() == np.ascontiguousarray(whole[window]).tobytes()
+def test_any_window_of_replications_gives_the_same_bits(spec: Spec):
+    env = build(spec)
+    actions = any_actions(env)
+    whole = play(env, actions)
+    for first, size in ((0, 2), (1, 3), (7, 2), (3, 6)):
+        window = np.s_[..., first : first + size]
+        part = play(build(spec, size, first), actions[window])
+        assert part.tobytes() == np.ascontiguousarray(whole[window]).tobytes(), f"{size} from {first}"
 
 
 @every_example
@@ -57,18 +58,18 @@ def test_a_job_does_not_depend_on_its_batches(spec: Spec):
     player = agent(special.get(True, "uniform" if problem.n_learners is None else "isolated_ucb"))
     cell = Cell(spec, player, SEED, tuple(range(1, HORIZON + 1)), 20, ("pulls",))
     whole = SimulationJob(cell, 20).run(0, 20).combine_chunks()
-    for batch, first, count in ((1, 0, 2), (1, 19, 1), (2, 13, 5), (7, 0, 20), (None, 0, 20)):
-        same = whole.slice(first * HORIZON, count * HORIZON).combine_chunks()
-        assert SimulationJob(cell, batch).run(first, count).combine_chunks().equals(same), f"batches of {batch}"
+    for batch, first, n in ((1, 0, 2), (1, 19, 1), (2, 13, 5), (7, 0, 20), (None, 0, 20)):
+        same = whole.slice(first * HORIZON, n * HORIZON).combine_chunks()
+        assert SimulationJob(cell, batch).run(first, n).combine_chunks().equals(same), f"batches of {batch}"
 
 
 @every_example
 def test_what_one_replication_plays_changes_nothing_in_another(spec: Spec):
-    n_arms = build(spec).problem.n_arms
-    actions = any_actions(build(spec))
+    env = build(spec)
+    n_arms, actions = env.problem.n_arms, any_actions(env)
     changed = actions.copy()
     changed[..., 4] = (actions[..., 4] + 1) % n_arms
-    before, after = play(build(spec), actions), play(build(spec), changed)
+    before, after = play(env, actions), play(build(spec), changed)
     others = np.arange(SIZE) != 4
     assert np.array_equal(before[..., others], after[..., others], equal_nan=True)
     assert n_arms == 1 or (before[1, ..., 4] != after[1, ..., 4]).any()

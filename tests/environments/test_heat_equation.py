@@ -5,7 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 from scipy import sparse
-from scipy.sparse.linalg import spsolve, spsolve_triangular
+from scipy.linalg import solve_triangular
+from scipy.sparse.linalg import spsolve
 from textbook_sor import laplacian
 
 from bandits import Streams, environment
@@ -21,13 +22,12 @@ def straight(field, n):
 def textbook(matrix, rhs, x, omega, tolerance=1e-8, cap=10_000):
     """Preconditioned conjugate gradients with SSOR as two triangular solves, unknowns row by row; plain for omega 0."""
     diagonal = matrix.diagonal()
-    lower = (sparse.diags_array(diagonal) + omega * sparse.tril(matrix, -1)).tocsr()
-    upper = lower.T.tocsr()
+    lower = np.diag(diagonal) + omega * np.tril(matrix.toarray(), -1)
 
     def solve(r):
         if omega == 0:
             return r
-        z = spsolve_triangular(upper, diagonal * spsolve_triangular(lower, r, lower=True), lower=False)
+        z = solve_triangular(lower.T, diagonal * solve_triangular(lower, r, lower=True))
         return omega * (2 - omega) * z
 
     r = rhs - matrix @ x
