@@ -37,3 +37,14 @@ def test_a_table_needs_labels():
     assert environment("labels", data=table, label="y").build(Streams(0, 2)).problem.arm_values.shape == (12, 1)
     with pytest.raises(BadParameter, match="label is missing"):
         environment("labels", data=table).build(Streams(0, 2))
+
+
+def test_features_may_be_one_column_of_lists(tmp_path):
+    points = np.random.default_rng(0).random((9, 2))
+    pd.DataFrame({"x": points[:, 0], "y": points[:, 1], "z": range(9)}).to_parquet(tmp_path / "apart.parquet")
+    pd.DataFrame({"xy": points.tolist(), "z": range(9)}).to_parquet(tmp_path / "lists.parquet")
+    apart, lists = (
+        environment("labels", data=str(tmp_path / f"{name}.parquet"), label="z").build(Streams(0, 2)).problem
+        for name in ("apart", "lists")
+    )
+    assert (apart.arm_values == lists.arm_values).all()
