@@ -8,8 +8,8 @@ as a small Parquet file between its rows and its footer, where other readers do 
 
     rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
 
-It stands in for the column only while a checksum says that the bytes of the column and of the footer are as they were
-written. Otherwise the column is decoded, which finds the damage.
+It has checksums and names its part, as every file does. Who reads it does not read the rows, which may be gigabytes on
+another machine: damage to them shows when they are read, and `bandits verify` reads all.
 """
 
 from __future__ import annotations
@@ -20,7 +20,6 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
-from zlib import crc32
 
 import numpy as np
 import pyarrow as pa
@@ -161,51 +160,37 @@ def _with_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> byt
     t = flat(table["t"])
     t = t[: t.argmax() + 1]
     replications, rest = divmod(table.num_rows, t.size)
-    if rest or 8 * (replications + 2 * t.size) > table.num_rows:  # it would hardly be smaller than the column
-        return data
+    first, last = facts["replications"]
+    if rest or replications != last - first + 1 or 8 * (replications + 2 * t.size) > table.num_rows:
+        return data  # rows are blocks of replications, or the outline would hardly be smaller than the column
     outline = Outline.of(t, flat(table[name]).reshape(-1, t.size))
-    source = pa.BufferReader(data)
-    metadata, footer = pq.read_metadata(source), _footer_start(source)
-    chunks = [metadata.row_group(k).column(names.index(name)) for k in range(metadata.num_row_groups)]
-    spans = [(chunk.total_compressed_size, chunk.data_page_offset) for chunk in chunks]
-    small = encode(
-        pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}),
-        {"checkpoints": t.size, "spans": spans, "stands_for": _bytes_crc32(source, spans, footer)},
-    )
+    small = encode(pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}), facts)
+    footer = _footer_start(pa.BufferReader(data))
     return b"".join([data[:footer], small, len(small).to_bytes(4, "little"), _OUTLINE_MARK, data[footer:]])
 
 
-def stored_outline(source: pa.NativeFile, name: str) -> Outline | None:
-    """The outline of a column, if the file of a part has one, and has not changed."""
-    try:
-        footer = _footer_start(source)
-        end = source.read_at(8, footer - 8)
-        size = int.from_bytes(end[:4], "little")
-        if end[4:] != _OUTLINE_MARK or size > footer - 8:
-            return None
-        table = Rows(pa.BufferReader(source.read_at(size, footer - 8 - size)), None, checksummed=True).read()
-        facts = facts_of(table)
-        if table.column_names != [name] or _bytes_crc32(source, facts["spans"], footer) != facts["stands_for"]:
-            return None
-    except UNREADABLE:
+def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
+    """The outline of a column, if the file of a part has one.
+
+    Raises:
+        ValueError: It is damaged, or of another part. Arrow has other errors: see `UNREADABLE`.
+    """
+    footer = _footer_start(source)
+    end = source.read_at(8, footer - 8)
+    size = int.from_bytes(end[:4], "little")
+    if end[4:] != _OUTLINE_MARK or size > footer - 8:
         return None
-    mean, squares, last = np.split(flat(table[name]), [facts["checkpoints"] + 1, 2 * facts["checkpoints"] + 2])
-    return Outline(last, mean, squares)
+    rows = Rows(pa.BufferReader(source.read_at(size, footer - 8 - size)), part, checksummed=True)
+    if rows.names != [name]:
+        return None
+    numbers = flat(rows.read()[name])
+    return Outline(numbers[-part.count :], *np.split(numbers[: -part.count], 2))
 
 
 def _footer_start(source: pa.NativeFile) -> int:
     """A Parquet file ends with its footer, the length of that in 4 bytes, and b"PAR1"."""
     end: int = source.size() - 8
     return end - int.from_bytes(source.read_at(4, end), "little")
-
-
-def _bytes_crc32(source: pa.NativeFile, spans: Sequence[Sequence[int]], footer: int) -> int:
-    """Checksum of some spans of a file, each a length and an offset, and of its footer."""
-    checksum = 0
-    for length, offset in (*spans, (source.size() - footer, footer)):
-        source.seek(offset)
-        checksum = crc32(source.read_buffer(length), checksum)  # Arrow's buffers reuse memory, bytes do not
-    return checksum
 
 
 def facts_of(table: pa.Table) -> dict[str, Any]:

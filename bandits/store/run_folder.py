@@ -301,9 +301,7 @@ class RunFolder(Folder):
         if part.first > part.file_first:
             return None
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
-            if (outline := stored_outline(source, column)) is not None:
-                Rows(source, part, self._checksummed)  # it may be whole, and yet another part
-                return outline
+            return stored_outline(source, part, column)
         return None
 
     def _rows(self, name: str, part: Part | None = None) -> pa.Table:

@@ -1,4 +1,4 @@
-"""Large parts hold an outline of their regret: it gives the same numbers without decoding, and hides no damage."""
+"""Large parts hold an outline of their regret: it gives the same numbers without reading the rows."""
 
 from __future__ import annotations
 
@@ -72,21 +72,26 @@ def test_other_tools_read_the_rows(whole):
     assert duckdb.read_parquet(str(part)).sum("regret").fetchall()[0][0] == pytest.approx(total)
 
 
-def test_a_flipped_bit_is_noticed_wherever_decoding_would_notice_it_and_never_changes_a_number(run):
-    part, folder, facts = first_part(run), RunFolder.open(run), load(run).cells[0]
-    data, expected, noticed = part.read_bytes(), load(run).values(facts, "regret", 50)[1], 0
+def test_a_flipped_bit_never_changes_a_number(run):
+    part, facts = first_part(run), load(run).cells[0]
+    data, expected = part.read_bytes(), load(run).values(facts, "regret", 50)[1]
     footer = len(data) - 8 - pq.read_metadata(part).serialized_size
-    for position in (*range(0, footer, footer // 100), *range(footer - 8, footer), *range(footer, len(data), 37)):
+    outline = footer - 8 - int.from_bytes(data[footer - 8 : footer - 4], "little")
+    for position in (*range(0, outline, outline // 10), *range(outline, footer, 97), *range(footer - 8, footer)):
         part.write_bytes(data[:position] + bytes([data[position] ^ 4]) + data[position + 1 :])
-        try:
-            folder.read_part(folder.listed(facts.cell)[0], ["regret"])
-        except DamagedPart:
-            noticed += 1
-            with pytest.raises(DamagedPart):
-                load(run).curve(facts)
-        else:
-            assert np.array_equal(load(run).values(facts, "regret", 50)[1], expected)
-    assert noticed > 10
+        assert np.array_equal(load(run).values(facts, "regret", 50)[1], expected)
+
+
+def test_damage_to_the_rows_shows_when_they_are_read_and_a_cut_file_at_once(run):
+    part, facts = first_part(run), load(run).cells[0]
+    data, position = part.read_bytes(), pq.read_metadata(part).row_group(0).column(2).data_page_offset + 100
+    part.write_bytes(data[:position] + bytes([data[position] ^ 4]) + data[position + 1 :])
+    assert [damaged.first for damaged, _ in RunFolder.open(run).unfit(facts.cell)] == [0]
+    with pytest.raises(DamagedPart):
+        load(run).summary(at=20)
+    part.write_bytes(data[:-1000])
+    with pytest.raises(DamagedPart):
+        load(run).summary()
 
 
 def test_the_whole_part_of_another_cell_is_damage(run):
