@@ -11,11 +11,20 @@ References:
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import numpy as np
 
 from bandits.numerics.kernels import exp, inline, kernel, log
 
-__all__ = ["beta_tail", "beta_upper_quantile", "near_beta_quantile", "normal_upper_quantile", "stirling_rest"]
+__all__ = [
+    "beta_tail",
+    "beta_upper_quantile",
+    "far_beta_tail",
+    "near_beta_quantile",
+    "normal_upper_quantile",
+    "stirling_rest",
+]
 
 
 @inline
@@ -35,47 +44,77 @@ def stirling_rest(x: float) -> float:
     return series / y + (x - 0.5) * log(y / x) + log(y * y * y * y * y * y * y * y / product) - 8.0
 
 
+class Fraction(NamedTuple):
+    """The continued fraction of [1], equation (9), after m terms: the ratio of two series with a common recurrence."""
+
+    above: float
+    below: float
+    last_above: float
+    last_below: float
+    before: float  # b + 2 m - 1, but for m = 0
+    now: float  # b + 2 m + 1
+
+
+@inline
+def _first_term(y: float, a: float, b: float) -> Fraction:
+    first = b + 1.0
+    return Fraction(b * (first - (a + b) * y) / first, 1.0, 1.0, 0.0, first, first)
+
+
+@inline
+def _next_term(fraction: Fraction, m: int, y: float, a: float, b: float) -> Fraction:
+    """Add term m, scaled so that no step divides."""
+    above, below, last_above, last_below, before, now = fraction
+    n, first, after = a + b, b + 1.0, now + 2.0
+    scale = 1.0 / (first * first)
+    top = (b + m - 1.0) * (n + m - 1.0) * m * (a - m) * (y * y) * (scale * before) * (scale * after)
+    bottom = scale * (now * after * m + m * (a - m) * y * after + (b + m) * (first - n * y + m * (2.0 - y)) * now)
+    return Fraction(bottom * above + top * last_above, bottom * below + top * last_below, above, below, now, after)
+
+
+@inline
+def _has_settled(fraction: Fraction, precision: float) -> bool:
+    ratio = fraction.above * fraction.last_below
+    return abs(ratio - fraction.last_above * fraction.below) <= precision * ratio
+
+
+@inline
+def _tail_of(terms: Fraction, x: float, a: float, b: float) -> tuple[float, float]:
+    """The tail is ``x^a y^b / (B(a, b) F)``, with y = 1 - x and the continued fraction F."""
+    y, n, fraction = 1.0 - x, a + b, terms.above / terms.below
+    rest = stirling_rest(n) - stirling_rest(a) - stirling_rest(b)
+    log_tail = a * log(x * n / a) + b * log(y * n / b) + 0.5 * log(a * b / (2.0 * np.pi * n * fraction * fraction))
+    return log_tail + rest, fraction / (x * y)
+
+
 @kernel
 def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, float]:
     """Log of the tail probability P(X > x) of X ~ Beta(a, b), and the hazard: density over tail probability.
-
-    The tail is ``x^a y^b / (B(a, b) F)`` with y = 1 - x and the continued fraction F of [1], equation (9). It is the
-    limit of ratios of two series with a common recurrence, whose terms are scaled so that no step divides.
 
     Args:
         x: Point in (0, 1), not far below the mean: there the result is wrong.
         a: First parameter, at least 1.
         b: Second parameter, at least 1.
-        precision: Of F, relative: it ends with a term that changes F by less.
+        precision: Of a continued fraction, relative: it ends with a term that changes it by less.
     """
-    y, n, first = 1.0 - x, a + b, b + 1.0
-    scale = 1.0 / (first * first)
-    above, below = b * (first - n * y) / first, 1.0
-    last_above, last_below = 1.0, 0.0
-    before, now = first, first  # b + 2 m - 3, but for m = 1, and b + 2 m - 1
+    terms = _first_term(1.0 - x, a, b)
     for m in range(1, 100_000):
-        after = now + 2.0
-        numerator = (b + m - 1.0) * (n + m - 1.0) * m * (a - m) * (y * y) * (scale * before) * (scale * after)
-        denominator = scale * (
-            now * after * m + m * (a - m) * y * after + (b + m) * (first - n * y + m * (2.0 - y)) * now
-        )
-        last_above, above = above, denominator * above + numerator * last_above
-        last_below, below = below, denominator * below + numerator * last_below
-        before, now = now, after
-        ratio, last_ratio = above * last_below, last_above * below
-        if -precision * ratio <= ratio - last_ratio <= precision * ratio:
+        terms = _next_term(terms, m, 1.0 - x, a, b)
+        if _has_settled(terms, precision):
             break
-        if below > 1e100:
-            above, below, last_above, last_below = (
-                1e-100 * above,
-                1e-100 * below,
-                1e-100 * last_above,
-                1e-100 * last_below,
-            )
-    fraction = above / below
-    rest = stirling_rest(n) - stirling_rest(a) - stirling_rest(b)
-    log_tail = a * log(x * n / a) + b * log(y * n / b) + 0.5 * log(a * b / (2.0 * np.pi * n * fraction * fraction))
-    return log_tail + rest, fraction / (x * y)
+        if terms.below > 1e100:
+            terms = Fraction(1e-100 * terms[0], 1e-100 * terms[1], 1e-100 * terms[2], 1e-100 * terms[3], *terms[4:])
+    return _tail_of(terms, x, a, b)
+
+
+@inline
+def far_beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, float, bool]:
+    """`beta_tail` from eight terms, and whether they suffice. A loop over this is vectorised."""
+    terms = _first_term(1.0 - x, a, b)
+    for m in range(1, 9):
+        terms = _next_term(terms, m, 1.0 - x, a, b)
+    log_tail, hazard = _tail_of(terms, x, a, b)
+    return log_tail, hazard, _has_settled(terms, precision)
 
 
 @inline

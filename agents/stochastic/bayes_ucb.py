@@ -26,31 +26,20 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import exp, inline, kernel, lane_of, log, unsigned
+from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._index import IndexPolicy, Tie, add_reward
-from ._leader import (
-    MARGIN,
-    Known,
-    Unnamed,
-    bounds_now,
-    forget,
-    mark_between,
-    nothing_known,
-    others_stay_below,
-    top_two,
-)
-from ._quantiles import beta_tail, beta_upper_quantile, near_beta_quantile, normal_upper_quantile
+from ._index import IndexPolicy, Tie
+from ._leader import Known, Unnamed, add_rewards, mark_between, nothing_known, scratch_for, search_with
+from ._quantiles import beta_upper_quantile, far_beta_tail, near_beta_quantile, normal_upper_quantile
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
-_EXPIRES = 1000  # rounds after which a mark is renewed
-_COMPARISONS = 3  # with marks, before quantiles are computed
+_EXPIRES = 1000  # rounds after which a mark is renewed, before rounding errors add up
 _ERROR = 1e-4  # of the logarithm of a tail probability that is compared, at most
 
 
@@ -59,12 +48,16 @@ class Lead(NamedTuple):
 
     Attributes:
         mark: A point that the leader's quantile exceeds, and no other.
+        total: Sum of the leader's rewards.
+        pulls: How often the leader was played.
         tail: Probability that the leader's mean exceeds the mark, or a little less.
         change: ``mark^a (1 - mark)^b / B(a, b)`` for the leader's posterior Beta(a, b).
-        limit: Level up to which the other quantiles stay below the mark; 0 if nothing is known.
+        limit: Level up to which the other quantiles stay below the mark; -HUGE if nothing is known.
     """
 
     mark: FloatArray
+    total: FloatArray
+    pulls: FloatArray
     tail: FloatArray
     change: FloatArray
     limit: FloatArray
@@ -89,96 +82,71 @@ def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int
 
 
 @inline
-def find_leader(
-    reward_sum: FloatArray, pulls: FloatArray, known: Known, lead: Lead,
-    level: float, z: float, soon: float, b: int, bound: FloatArray,
-) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Find the arm with the largest quantile in lane b, the lowest of equals, and a mark that says why.
-
-    One tail probability says whether a quantile exceeds a mark, and bounds it if it does not. The quantile itself takes
-    several, and is computed only where that does not tell the largest ones apart.
-    """
-    lead.limit[b] = 0.0
-    bounds_now(known, level, b, bound)
-    comparisons = 0
-    while True:
-        a, second = top_two(bound)
-        alpha, beta, x = 1.0 + reward_sum[a, b], 1.0 + pulls[a, b] - reward_sum[a, b], bound[a]
-        is_quantile = known.least[a, b] == x
-        if is_quantile and (x <= second + MARGIN or x >= 1.0):  # as large as another, or never played
-            return a
-        if comparisons == _COMPARISONS and not is_quantile:
-            x, anchor, slope = beta_upper_quantile(alpha, beta, level, z)
-            for k in range(bound.size):  # all with this record: often many, where rewards are rare
-                if pulls[k, b] == pulls[a, b] and reward_sum[k, b] == reward_sum[a, b]:
-                    bound[k], known.least[k, b], known.anchor[k, b], known.slope[k, b] = x, x, anchor + MARGIN, slope
-            continue
-        x, mean = x if x < 1.0 else near_beta_quantile(alpha, beta, z), alpha / (alpha + beta)
-        mark = mark_between(second, x) if x > second else x
-        mark = mark if mark > mean else mean  # below it, `beta_tail` is slow or wrong
-        log_tail, hazard = beta_tail(mark, alpha, beta, 0.1 * _ERROR)
-        if mark > second + MARGIN and log_tail > _ERROR - level:
-            tail = exp(log_tail)
-            lead.mark[b], lead.tail[b] = mark, tail * (1.0 - _ERROR)  # at least that
-            lead.change[b] = tail * hazard * mark * (1.0 - mark)
-            lead.limit[b] = min(others_stay_below(known, mark, a, b), soon)
-            return a
-        if is_quantile:
-            return a
-        slope = 1.0 / hazard
-        known.least[a, b], known.slope[a, b] = 0.0, slope
-        known.anchor[a, b] = mark + (log_tail + _ERROR) * slope + MARGIN
-        bound[a] = known.anchor[a, b] + slope * level
-        comparisons += 1
+def _compare(
+    total: float, pulls: float, level: float, z: float, largest: float, second: float
+) -> tuple[float, float, float, float]:
+    a, b = 1.0 + total, 1.0 + pulls - total
+    mark = mark_between(second, largest if largest < 1.0 else near_beta_quantile(a, b, z))
+    mark = max(mark, a / (a + b))  # below the mean, the tail would be wrong
+    log_tail, hazard, settled = far_beta_tail(mark, a, b, 0.1 * _ERROR)
+    return mark, -log_tail, _ERROR, 1.0 / hazard if settled else np.nan
 
 
-@kernel
+@inline
+def _index_of(total: float, pulls: float, level: float, z: float) -> tuple[float, float, float]:
+    x, anchor, slope = beta_upper_quantile(1.0 + total, 1.0 + pulls - total, level, z)
+    return x, anchor + slope * level, slope
+
+
+@inline
+def _begin_lead(
+    lead: Lead, b: int, total: float, pulls: float, mark: float, needed: float, error: float, slope: float
+) -> None:
+    tail = exp(-needed)
+    lead.mark[b], lead.total[b], lead.pulls[b] = mark, total, pulls
+    lead.tail[b], lead.change[b] = tail * (1.0 - error), tail / slope * mark * (1.0 - mark)
+
+
+_search = search_with(_compare, _index_of, _begin_lead)
+
+
+@inline
 def beta_choice(
     reward_sum: FloatArray, pulls: FloatArray, known: Unnamed, lead: Unnamed,
-    extra: float, bound: FloatArray, t: int, action: IntArray,
+    scratch: Unnamed, extra: float, t: int, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Arm with the largest quantile, the lowest of equals: (B,).
-
-    Args:
-        reward_sum: Sum of each arm's rewards, shape (K, B).
-        pulls: How often each arm was played, shape (K, B).
-        known: Bounds on the quantiles, `Known`; those that matter are refreshed.
-        lead: What is known of the leaders, `Lead`; refreshed where that is not enough.
-        extra: What the level has beyond log(t).
-        bound: Scratch, shape (K,).
-        t: Round.
-        action: The arm of the last round, which leads; replaced by the new one.
-    """
-    level, soon = level_of(t, extra), level_of(t + _EXPIRES, extra)  # when marks expire, before rounding errors add up
-    z, enough = normal_upper_quantile(level), exp(-level) * (1.0 + 1e-6) + 1e-11  # ``lead.tail`` is rounded by less
-    known, lead = Known(*known), Lead(*lead)
+    """Replace the leaders ``action`` (B,) whose marks fail; ``extra`` is what the level has beyond log(t)."""
+    level = level_of(t, extra)
+    enough = exp(-level) * (1.0 + 1e-6) + 1e-11  # ``lead.tail`` is rounded by less
+    lead, lanes, m = Lead(*lead), scratch[0], 0
     for b in range(action.size):
-        if level < lead.limit[b] and lead.tail[b] > enough:
-            continue
-        action[b] = find_leader(reward_sum, pulls, known, lead, level, z, soon, b, bound)
+        if not (level < lead.limit[b] and lead.tail[b] > enough):
+            lanes[m] = b
+            m += 1
+    if m:
+        z, expiry = normal_upper_quantile(level), level_of(t + _EXPIRES, extra)
+        _search(reward_sum, pulls, None, Known(*known), lead, level, z, expiry, scratch, m, action)
 
 
-@kernel
+@inline
 def absorb_beta(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
     leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb the reward of the arm that was played, forget its bounds, and learn how likely it still exceeds the mark.
+    """Absorb the reward of the arm that was played, and learn how likely it still exceeds the mark.
 
     ``P(X > x)`` for X ~ Beta(a, b) grows by ``change / a`` when a grows by 1, and falls by ``change / b`` when b does.
-    Another reward than 0 and 1, or another arm than the leader, makes the mark invalid.
+    Another reward than 0 and 1 ends the mark.
     """
-    known, lead = Known(*known), Lead(*lead)
+    lead = Lead(*lead)
+    add_rewards(mean, pulls, reward_sum, Known(*known), lead.limit, leader, action, reward, lanes)
     for i in range(action.size):
-        k, b = unsigned(action[i]), lane_of(i, lanes)
-        add_reward(mean, pulls, reward_sum, k, b, reward[i])
-        forget(known, k, b)
-        n, s, x, change = pulls[k, b], reward_sum[k, b], lead.mark[b], lead.change[b]
-        won, lost = reward[i] == 1.0, reward[i] == 0.0
-        share = change / (s if won else n - s)  # a or b of the posterior before this reward
+        b, won, lost = lane_of(i, lanes), reward[i] == 1.0, reward[i] == 0.0
+        s, n, x = lead.total[b] + reward[i], lead.pulls[b] + 1.0, lead.mark[b]
+        share = lead.change[b] / (s if won else n - s)  # a or b of the posterior before this reward
         lead.tail[b] += share if won else -share
         lead.change[b] = (n + 1.0) * share * (x if won else 1.0 - x)
-        lead.limit[b] = lead.limit[b] if action[i] == leader[b] and (won or lost) else 0.0
+        lead.total[b], lead.pulls[b], lead.limit[b] = s, n, lead.limit[b] if won or lost else -HUGE
 
 
 @kernel
@@ -211,8 +179,8 @@ class BayesUCB(IndexPolicy):
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1
         self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
-        self.known, self._bound = nothing_known(problem.n_arms, streams.size), np.empty(problem.n_arms)
-        self._lead = tuple(np.zeros((4, streams.size)))
+        self.known, self._scratch = nothing_known(*self.mean.shape), scratch_for(*self.mean.shape)
+        self._lead = (*np.zeros((5, streams.size)), np.full(streams.size, -HUGE))
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
@@ -224,7 +192,7 @@ class BayesUCB(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or self._needs_every_index:
             return super().act(t)
-        beta_choice(self.reward_sum, self.pulls, self.known, self._lead, self._extra, self._bound, t, self._action)
+        beta_choice(self.reward_sum, self.pulls, self.known, self._lead, self._scratch, self._extra, t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -238,6 +206,6 @@ class BayesUCB(IndexPolicy):
     def round_kernels(self, last: int) -> RoundKernels | None:
         if self.sd is not None:
             return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
-        act = partial(beta_choice, self.reward_sum, self.pulls, self.known, self._lead, self._extra, self._bound)
+        act = partial(beta_choice, self.reward_sum, self.pulls, self.known, self._lead, self._scratch, self._extra)
         learn = partial(absorb_beta, self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action)
         return None if self._needs_every_index else RoundKernels(act, learn, self._action)

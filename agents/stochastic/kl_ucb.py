@@ -34,26 +34,15 @@ from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._index import IndexPolicy, Tie, add_reward
+from ._index import IndexPolicy, Tie
 from ._kl import negative_entropy
-from ._leader import (
-    MARGIN,
-    Known,
-    Unnamed,
-    bounds_now,
-    forget,
-    mark_between,
-    nothing_known,
-    others_stay_below,
-    top_two,
-)
+from ._leader import MARGIN, Known, Unnamed, add_rewards, mark_between, nothing_known, scratch_for, search_with
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
 
 _TOP = 1.0 - 1e-15  # largest q whose logarithms are taken
 _STEPS = 200  # never reached: a dozen steps suffice
-_COMPARISONS = 3  # with marks, before indices are computed
 
 
 @inline
@@ -115,60 +104,46 @@ class Lead(NamedTuple):
 
     Attributes:
         mark: The mark.
-        rest: 1 - mark.
+        total: Sum of the leader's rewards.
+        pulls: How often the leader was played.
         spent: At least ``pulls * kl(mean, mark)`` of the leader; its index is above the mark if its budget is larger.
         limit: Common budget up to which the other indices are below the mark; -HUGE if nothing is known.
     """
 
     mark: FloatArray
-    rest: FloatArray
+    total: FloatArray
+    pulls: FloatArray
     spent: FloatArray
     limit: FloatArray
 
 
 @inline
-def find_leader(
-    mean: FloatArray, pulls: FloatArray, offset: FloatArray, known: Known, lead: Lead,
-    base: float, b: int, bound: FloatArray,
-) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Find the arm with the largest index in lane b, the lowest of equals, and a mark that says why.
+def _compare(
+    total: float, pulls: float, budget: float, hint: float, largest: float, second: float
+) -> tuple[float, float, float, float]:
+    p = total / pulls
+    near = near_kl_ucb_index(p, (budget if budget > 0.0 else 0.0) / pulls)
+    largest = largest if largest < 1.0 else near
+    mark = mark_between(second, largest if largest < _TOP else _TOP)
+    information = -pulls * (p * log(mark / p) + (1.0 - p) * log((1.0 - mark) / (1.0 - p)))
+    return mark, information, pulls * MARGIN, mark * (1.0 - mark) / (pulls * (mark - p))
 
-    One divergence says whether an index exceeds a mark, and bounds it if it does not. The index itself takes several,
-    and is computed only where that does not tell the largest ones apart.
-    """
-    lead.limit[b] = -HUGE
-    bounds_now(known, base, b, bound)
-    comparisons = 0
-    while True:
-        a, second = top_two(bound)
-        p, n, budget, x = mean[a, b], pulls[a, b], base + offset[a, b], bound[a]
-        is_index = known.least[a, b] == x
-        if is_index and (x <= second + MARGIN or x >= _TOP):  # as large as another, or never played
-            return a
-        x = x if x < 1.0 else near_kl_ucb_index(p, (budget if budget > 0.0 else 0.0) / n)
-        x = x if x < _TOP else _TOP
-        mark = mark_between(second, x) if x > second else x
-        rest = 1.0 - mark
-        spent, rounding = -n * (p * log(mark / p) + (1.0 - p) * log(rest / (1.0 - p))), n * MARGIN
-        if mark > second + MARGIN and (spent + rounding < budget or p > mark):
-            lead.mark[b], lead.rest[b], lead.spent[b] = mark, rest, spent + rounding
-            lead.limit[b] = others_stay_below(known, mark, a, b)
-            return a
-        if is_index:
-            return a
-        if comparisons == _COMPARISONS or budget <= 0.0 or mark <= p:
-            x = kl_ucb_index(p, n, budget)
-            slope = x * (1.0 - x) / (n * (x - p)) if x > p else 0.0  # a budget that is not positive will never be
-            anchor = x - slope * base + MARGIN
-            for k in range(bound.size):  # all with this record: often many, where there are many arms
-                if pulls[k, b] == n and mean[k, b] == p:
-                    bound[k], known.least[k, b], known.anchor[k, b], known.slope[k, b] = x, x, anchor, slope
-            continue
-        slope = mark * rest / (n * (mark - p))
-        known.least[a, b], known.slope[a, b] = 0.0, slope
-        known.anchor[a, b] = mark - (spent - rounding - offset[a, b]) * slope + MARGIN
-        bound[a] = known.anchor[a, b] + slope * base
-        comparisons += 1
+
+@inline
+def _index_of(total: float, pulls: float, budget: float, hint: float) -> tuple[float, float, float]:
+    p = total / pulls
+    q = kl_ucb_index(p, pulls, budget)
+    return q, q, q * (1.0 - q) / (pulls * (q - p)) if q > p else 0.0  # a budget that is not positive will never be
+
+
+@inline
+def _begin_lead(
+    lead: Lead, b: int, total: float, pulls: float, mark: float, information: float, error: float, slope: float
+) -> None:
+    lead.mark[b], lead.total[b], lead.pulls[b], lead.spent[b] = mark, total, pulls, information + error
+
+
+_search = search_with(_compare, _index_of, _begin_lead)
 
 
 @inline
@@ -177,32 +152,22 @@ def log_above(x: float, y: float) -> float:
     return (x - y) * (x + 5.0 * y) / (y * (4.0 * x + 2.0 * y))
 
 
-@kernel
+@inline
 def bernoulli_choice(
-    mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, known: Unnamed, lead: Unnamed,
-    bound: FloatArray, action: IntArray,
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, offset: FloatArray, known: Unnamed, lead: Unnamed,
+    scratch: Unnamed, base: float, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Arm with the largest index, the lowest of equals; shapes (K, B) and (B,).
-
-    Args:
-        mean: Empirical means.
-        pulls: How often each arm was played.
-        offset: What the budget of an arm has beyond the common part.
-        base: Common part of the budget.
-        known: Bounds on the indices, `Known`; those that matter are refreshed.
-        lead: What is known of the leaders, `Lead`; refreshed where that is not enough.
-        bound: Scratch, shape (K,).
-        action: The arm of the last round, which leads; replaced by the new one.
-    """
-    known, lead = Known(*known), Lead(*lead)
+    """Replace the leaders ``action`` (B,) whose marks fail; the budget is ``base + offset``, shape (K, B)."""
+    lead, lanes, m = Lead(*lead), scratch[0], 0
     for b in range(action.size):
         a = unsigned(action[b])
-        if base < lead.limit[b] and (lead.spent[b] < base + offset[a, b] or mean[a, b] > lead.mark[b]):
-            continue
-        action[b] = find_leader(mean, pulls, offset, known, lead, base, b, bound)
+        if not (base < lead.limit[b] and (lead.spent[b] < base + offset[a, b] or mean[a, b] > lead.mark[b])):
+            lanes[m] = b
+            m += 1
+    _search(reward_sum, pulls, offset, Known(*known), lead, base, 0.0, HUGE, scratch, m, action)
 
 
-@kernel
+@inline
 def absorb_bernoulli(
     mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
     leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
@@ -213,16 +178,14 @@ def absorb_bernoulli(
     success it grows by at most ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral
     of log x over one unit is at most the logarithm of the middle, and at least the mean of those of the ends.
     """
-    known, lead = Known(*known), Lead(*lead)
+    lead = Lead(*lead)
+    add_rewards(mean, pulls, reward_sum, Known(*known), lead.limit, leader, action, reward, lanes)
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
-        won, lost = reward[i], 1.0 - reward[i]
-        s, n, mark, rest = reward_sum[a, b], pulls[a, b], lead.mark[b], lead.rest[b]
+        b, won, lost = lane_of(i, lanes), reward[i], 1.0 - reward[i]
+        s, n, mark, rest = lead.total[b], lead.pulls[b], lead.mark[b], 1.0 - lead.mark[b]
         ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
         lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * rest)
-        add_reward(mean, pulls, reward_sum, a, b, reward[i])
-        forget(known, a, b)
-        lead.limit[b] = lead.limit[b] if action[i] == leader[b] else -HUGE
+        lead.total[b], lead.pulls[b] = s + won, n + 1.0
 
 
 @kernel
@@ -236,12 +199,12 @@ def gaussian_indices(
             out[k, b] = mean[k, b] + sd[k] * np.sqrt(2.0 * (budget if budget > 0.0 else 0.0) / pulls[k, b])
 
 
-@kernel
+@inline
 def _bernoulli_act(
-    mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, known: Unnamed, lead: Unnamed,
-    bound: FloatArray, t: int, action: IntArray,
+    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, offset: FloatArray, known: Unnamed, lead: Unnamed,
+    scratch: Unnamed, c: float, t: int, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    bernoulli_choice(mean, pulls, offset, common_budget(t, c), known, lead, bound, action)
+    bernoulli_choice(mean, pulls, reward_sum, offset, known, lead, scratch, common_budget(t, c), action)
 
 
 @kernel
@@ -266,8 +229,8 @@ class KLUCB(IndexPolicy):
         self.c = c
         self.sd = noise_or_unit_interval(problem)
         self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
-        self.known, self._bound = nothing_known(problem.n_arms, streams.size), np.empty(problem.n_arms)
-        half = np.full((3, streams.size), 0.5)
+        self.known, self._scratch = nothing_known(*self.mean.shape), scratch_for(*self.mean.shape)
+        half = np.full((4, streams.size), 0.5)
         self._lead = (*half, np.full(streams.size, -HUGE))
 
     def base(self, t: int) -> float:
@@ -284,9 +247,8 @@ class KLUCB(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or self._needs_every_index:
             return super().act(t)
-        bernoulli_choice(
-            self.mean, self.pulls, self.offset, self.base(t), self.known, self._lead, self._bound, self._action
-        )
+        record = self.mean, self.pulls, self.reward_sum, self.offset
+        bernoulli_choice(*record, self.known, self._lead, self._scratch, self.base(t), self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
@@ -299,11 +261,12 @@ class KLUCB(IndexPolicy):
         self.refresh_offset(action, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
-        record = self.mean, self.pulls, self.offset, self.c
         if self.sd is not None:
-            return self._kernels(self._largest(partial(_gaussian_write, *record, self.sd)))
-        act = partial(_bernoulli_act, *record, self.known, self._lead, self._bound)
-        learn = partial(absorb_bernoulli, self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action)
+            write = partial(_gaussian_write, self.mean, self.pulls, self.offset, self.c, self.sd)
+            return self._kernels(self._largest(write))
+        record = self.mean, self.pulls, self.reward_sum
+        act = partial(_bernoulli_act, *record, self.offset, self.known, self._lead, self._scratch, self.c)
+        learn = partial(absorb_bernoulli, *record, self.known, self._lead, self._action)
         return None if self._needs_every_index else RoundKernels(act, learn, self._action)
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:

@@ -11,7 +11,7 @@ from functools import cache
 from typing import Any
 
 from ..numerics.arrays import FloatArray, IntArray, empty
-from ..numerics.kernels import count_pulls, kernel
+from ..numerics.kernels import count_pulls, inline
 from ..protocol import Agent, Environment, RoundKernels, method
 from .record import Record, add_round
 from .referee import Referee, first_invalid
@@ -92,7 +92,7 @@ def _unless_overridden(holder: Any, name: str) -> Any:
 def _compose(act: Any, step: Any, learn: Any) -> Any:
     """The loop around three kernels. It returns False as soon as an action is no arm."""
 
-    @kernel
+    @inline  # so that nobody counts references to the arrays
     def play_rounds(
         of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, n_arms: int, action: IntArray,
         reward: FloatArray, regret: FloatArray, total_reward: FloatArray, total_regret: FloatArray, pulls: IntArray,

@@ -2,12 +2,14 @@
 
 import importlib
 import math
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams
 from bandits.agents import KLUCB, KLUCBPlusPlus
+from bandits.agents.stochastic._leader import Known, scratch_for, search_with
 
 module = importlib.import_module(KLUCB.__module__)
 
@@ -69,14 +71,18 @@ def test_largest_index_is_the_largest_of_the_indices(cls):
         assert np.take_along_axis(index, action[None], 0)[0] == pytest.approx(index.max(axis=0), abs=2e-12)
 
 
-def test_arms_with_the_same_record_share_one_index(monkeypatch):
+def test_arms_with_the_same_record_share_one_index():
     """Else a round among 500 arms without a success would compute 500, each after a look at all arms."""
     policy = KLUCB(Problem(n_arms=500, reward_range=(0.0, 1.0)), Streams(0, 1))
     for t in range(1, 501):
         policy.update(t, policy.act(t), Feedback(np.zeros(1), np.zeros(1)))
-    computed, index = [], module.kl_ucb_index
-    monkeypatch.setattr(module, "kl_ucb_index", lambda *record: computed.append(record) or index(*record))
-    state = policy.mean, policy.pulls, policy.offset, module.Known(*policy.known), module.Lead(*policy._lead)
-    with np.errstate(all="ignore"):  # as in compiled code
-        assert module.find_leader.py_func(*state, policy.base(501), 0, np.empty(500)) == 0
-    assert len(computed) == 1
+    computed, scratch = [], scratch_for(500, 1)
+
+    def index_of(*record):
+        computed.append(record)
+        return 0.9, 0.9, 0.1
+
+    search = search_with(lambda *record: (0.5, 0.0, 0.0, np.nan), index_of, None).py_func
+    known, lead, action = Known(*policy.known), SimpleNamespace(limit=np.zeros(1)), np.full(1, 7)
+    search(policy.reward_sum, policy.pulls, None, known, lead, 6.0, 0.0, 7.0, scratch, 1, action)
+    assert (action[0], len(computed)) == (0, 1)

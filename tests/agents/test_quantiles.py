@@ -41,6 +41,15 @@ def test_beta_tail_equals_scipy_as_precisely_as_asked():
                     assert hazard == pytest.approx(density / tail, rel=10 * precision + 1e-9)
 
 
+def test_eight_terms_give_the_tail_where_they_say_so_and_that_is_where_bayes_ucb_looks():
+    for a, b in grid():
+        for tail in (0.3, 1e-2, 1e-4, 1e-9):
+            x = float(special.betainccinv(a, b, tail))
+            log_tail, _, settled = quantiles.far_beta_tail(x, a, b, 1e-5)
+            assert settled or tail > 1e-3, (a, b, tail)
+            assert not settled or log_tail == pytest.approx(math.log(special.betaincc(a, b, x)), abs=1e-4), (a, b, tail)
+
+
 @pytest.mark.parametrize("t", [2, 3, 10, 100, 10_000, 10**9])
 def test_beta_quantile_equals_scipy(t):
     level = math.log(t)

@@ -109,7 +109,7 @@ def test_thompson_sampling_counts_fractions_of_a_success_as_in_the_plain_loop():
 
 @kernel
 def count_up(t, action):
-    action.fill(t)
+    action[0] = np.full(1, t)[0]  # a kernel of a round may make arrays
 
 
 @kernel
