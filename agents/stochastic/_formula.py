@@ -106,7 +106,8 @@ class FormulaPolicy(IndexPolicy):
                 f"the formula of {cls.__name__} asks for '{unknown[0]}': it may ask for {', '.join(KNOWN)}; "
                 f"parameters of its own stand behind a *"
             )
-        cls.uses_horizon = "horizon" in cls._asks  # type: ignore[attr-defined]  # see `Abilities`
+        if "horizon" in cls._asks:
+            cls.uses_horizon = True  # type: ignore[attr-defined]  # see `Abilities`
         cls._loops = _compose(cls.formula, cls._asks, cls._own)
 
     def __init__(

@@ -33,38 +33,22 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
+from bandits.numerics.kernels import HUGE, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_positive, known_horizon
-from ._index import IndexPolicy, Tie
+from ._formula import FormulaPolicy
+from ._index import Tie, add_reward
 from ._rewards import twice_sub_gaussian
 
 __all__ = ["SWUCB"]
 
 
 @kernel
-def indices(mean: FloatArray, width: FloatArray, factor: FloatArray, out: FloatArray) -> None:
-    """``mean + factor * width``, and HUGE for an arm that the window does not hold, whose width is HUGE."""
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            index = mean[k, b] + factor[k] * width[k, b]
-            out[k, b] = HUGE if width[k, b] == HUGE else index
-
-
-@inline
-def refresh(total: FloatArray, pulls: FloatArray, mean: FloatArray, width: FloatArray, a: int, b: int) -> None:
-    """Recompute the mean and the width 1 / sqrt(pulls) of arm a in lane b."""
-    n = pulls[a, b]
-    mean[a, b] = total[a, b] / n if n > 0.0 else 0.0
-    width[a, b] = 1.0 / np.sqrt(n) if n > 0.0 else HUGE
-
-
-@kernel
 def learn(
-    total: FloatArray, pulls: FloatArray, mean: FloatArray, width: FloatArray,
+    total: FloatArray, pulls: FloatArray, mean: FloatArray,
     arms: NDArray[Any], rewards: FloatArray, rounds: NDArray[Any], oldest: IntArray, held: IntArray,
     t: int, window: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
@@ -80,20 +64,17 @@ def learn(
             old = unsigned(arms[unsigned(first), b])
             pulls[old, b] -= 1.0
             total[old, b] = total[old, b] - rewards[unsigned(first), b] if pulls[old, b] > 0.0 else 0.0
-            if old != a:
-                refresh(total, pulls, mean, width, old, b)
+            mean[old, b] = total[old, b] / max(pulls[old, b], 1.0)
             first = first + 1 if first + 1 < rows else 0
             n -= 1
         free = unsigned(first + n if first + n < rows else first + n - rows)
         arms[free, b], rewards[free, b], rounds[free, b] = action[i], reward[i], t
         oldest[b], held[b] = first, n + 1
-        pulls[a, b] += 1.0
-        total[a, b] += reward[i]
-        refresh(total, pulls, mean, width, a, b)
+        add_reward(mean, pulls, total, a, b, reward[i])
 
 
 @register_agent("sw_ucb", source="Garivier and Moulines (2011), Alg. 2")
-class SWUCB(IndexPolicy):
+class SWUCB(FormulaPolicy):
     """UCB on the last ``window`` rounds.
 
     Args:
@@ -111,6 +92,11 @@ class SWUCB(IndexPolicy):
     uses_horizon = True
     changes_played_arm_only = False
 
+    @staticmethod
+    def formula(mean: float, pulls: float, scale: float, t: float, *, xi: float, window: float) -> float:
+        index = mean + scale * math.sqrt(xi * log(min(t, window))) * (1.0 / math.sqrt(pulls))
+        return index if pulls > 0.0 else HUGE
+
     def __init__(
         self,
         problem: Problem,
@@ -125,25 +111,19 @@ class SWUCB(IndexPolicy):
         check_at_least("window", window, 2, "leave it out for the formula")
         check_at_least("changes", changes, 1, "where nothing changes play ucb1")
         check_positive("xi", xi, "0.6 is the usual choice")
-        super().__init__(problem, streams, tie)
         self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
         self.window = window_length(problem, changes) if window is None else window
+        super().__init__(problem, streams, tie, {"xi": float(xi), "window": float(self.window)})
+        self._scale = self.scale
         rows = min(self.window, problem.horizon or self.window)
         self.total = np.zeros_like(self.mean)
-        self.width = np.full_like(self.mean, HUGE)  # 1 / sqrt(pulls)
         self.arms, self.rounds = np.zeros((2, rows, streams.size), dtype=np.int32)
         self.rewards = np.zeros((rows, streams.size))
         self.oldest, self.held = np.zeros((2, streams.size), dtype=np.int64)
 
-    def index(self, t: int, out: FloatArray) -> None:
-        indices(self.mean, self.width, self.scale * math.sqrt(self.xi * log(min(t, self.window))), out)
-
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        learn(
-            self.total, self.pulls, self.mean, self.width,
-            self.arms, self.rewards, self.rounds, self.oldest, self.held,
-            t, self.window, action, reward, lanes,
-        )  # fmt: skip
+        ring = self.arms, self.rewards, self.rounds, self.oldest, self.held
+        learn(self.total, self.pulls, self.mean, *ring, t, self.window, action, reward, lanes)
 
 
 def window_length(problem: Problem, changes: int) -> int:

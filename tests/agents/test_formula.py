@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, agent, environment, index_policy, register_agent, simulate
+from bandits.agents.stochastic._formula import FormulaPolicy
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.numerics.kernels import log
 
@@ -110,3 +111,11 @@ def test_a_formula_of_a_script_or_notebook_can_be_sent_to_a_worker():
 
     sent = cloudpickle.loads(cloudpickle.dumps(pessimist))
     assert played(sent, [(0, 1.0), (1, 0.0), (2, 1.0)]).act(4).tolist() == [1, 1]
+
+
+def test_a_class_may_ask_for_the_horizon_to_derive_a_parameter_of_its_formula():
+    class Mine(FormulaPolicy):
+        uses_horizon = True
+        formula = staticmethod(lambda mean: mean)
+
+    assert Mine.uses_horizon
