@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import inspect
 import re
-from typing import Any, get_type_hints
+from typing import Any, Literal, get_type_hints
 
 import numpy as np
 
-from bandits.numerics.arrays import empty
+from bandits.numerics.arrays import empty, zeros
+from bandits.numerics.kernels import HUGE, argmax, argmax_random
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from .stochastic._index import Tie, play_largest
+__all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
-__all__ = ["Family", "ScorePolicy"]
+Tie = Literal["first", "random"]
 
 _ARGS = "\n\nArgs:\n"
 
@@ -32,7 +33,8 @@ class Family:
             _spell_out_shared(vars(cls)["__init__"], super(cls, cls).__init__)
         own = _explained(cls)
         inherited = {name: lines for base in cls.__mro__[:0:-1] for name, lines in _explained(base).items()}
-        missing = [inherited[name] for name in inspect.signature(cls).parameters if name in inherited.keys() - own]
+        keywords = [name for name, p in inspect.signature(cls).parameters.items() if p.kind is p.KEYWORD_ONLY]
+        missing = [inherited[name] for name in keywords if name in inherited.keys() - own]
         if cls.__doc__ and missing:
             description, _, sections = inspect.cleandoc(cls.__doc__).partition(_ARGS)
             _, gap, others = sections.partition("\n\n")
@@ -55,20 +57,31 @@ def _explained(cls: type) -> dict[str, str]:
     return {entry.partition(":")[0].strip(): entry for entry in re.split(r"\n(?= {4}\S)", args) if entry}
 
 
+def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
+    """Give arms that are not there in round t an index (K, B) below all others."""
+    if problem.absent is not None:
+        np.copyto(index, -HUGE, where=problem.absent(t))
+
+
 class ScorePolicy(Family):
     """Plays the arm with the largest score.
 
     Args:
-        tie: Among equal scores play the "first" arm, or a "random" one.
+        tie: Among equally good arms play the "first", or a "random" one.
     """
 
     def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
         self._problem, self._tie = problem, streams.ties if tie == "random" else None
-        self._action, self._best = empty(streams.size, np.int64), empty(streams.size)
+        self._action, self._best = zeros(streams.size, np.int64), empty(streams.size)
 
     def largest(self, t: int, index: FloatArray) -> IntArray:
         """The arm with the largest score, of those that are there: (K, B) to (B,)."""
-        return play_largest(self._problem, self._tie, t, index, self._action, self._best)
+        leave_out(self._problem, t, index)
+        if self._tie is None:
+            argmax(index, self._action, self._best)
+        else:
+            argmax_random(index, self._tie.uniforms(t, index.shape[0]), self._action, self._best)
+        return self._action
 
     def largest_number(self, t: int, scores: FloatArray) -> IntArray:
         """Like `largest`, and refuse scores that are not numbers: features can be anything."""

@@ -20,8 +20,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least, known_context
-from .._policy import ScorePolicy
-from ..stochastic._index import Tie
+from .._policy import ScorePolicy, Tie
 from ..stochastic._rewards import NoiseLevel
 from ._packed import take
 from ._ridge import Ridge

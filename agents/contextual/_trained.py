@@ -19,8 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least, check_within
-from .._policy import ScorePolicy
-from ..stochastic._index import Tie
+from .._policy import ScorePolicy, Tie
 from ._linear import models_of
 from ._network import Network, first_network
 from ._packed import take

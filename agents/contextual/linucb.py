@@ -29,7 +29,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
-from ..stochastic._index import Tie
+from .._policy import Tie
 from ..stochastic._rewards import NoiseLevel, reward_scale
 from ._linear import LinearPolicy, parameter_length
 

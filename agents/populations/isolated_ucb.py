@@ -23,7 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._index import Tie
+from .._policy import Tie
 from ._population import ActiveArms, bonus_factor, choose_slots
 
 __all__ = ["IsolatedUCB"]

@@ -25,8 +25,7 @@ from bandits.numerics.kernels import HUGE, inverse_root, kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._policy import ScorePolicy
-from ..stochastic._index import Tie
+from .._policy import ScorePolicy, Tie
 
 __all__ = ["PooledPolicy", "SideInformation"]
 

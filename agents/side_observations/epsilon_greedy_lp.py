@@ -24,7 +24,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
-from ..stochastic._index import Tie
+from .._policy import Tie
 from ._pooled import PooledPolicy
 
 __all__ = ["EpsilonGreedyLP"]

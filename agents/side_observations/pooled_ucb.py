@@ -37,8 +37,8 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
+from .._policy import Tie
 from ..stochastic import ucb1
-from ..stochastic._index import Tie
 from ..stochastic.kl_ucb import common_budget
 from ._pooled import PooledPolicy
 

@@ -25,7 +25,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_within
-from ..stochastic._index import Tie
+from .._policy import Tie
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]

@@ -85,7 +85,6 @@ class FormulaPolicy(IndexPolicy):
     Args:
         problem: What the agent may know.
         streams: Random streams of the batch.
-        tie: Among equal indices play the "first" arm, or a "random" one.
         parameters: Values of the formula's own parameters.
         shift, factor: The formula sees ``(reward - shift) * factor`` for a reward.
     """
@@ -96,6 +95,7 @@ class FormulaPolicy(IndexPolicy):
     _loops: tuple[Any, Any, Any]
 
     def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
         if "formula" not in vars(cls):
             return
         accepted = inspect.signature(cls.formula).parameters
@@ -180,18 +180,12 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
     __init__.__annotations__ = {**typing.get_type_hints(formula), **typing.get_type_hints(__init__)}
     body = {
         "__init__": __init__,
-        "__doc__": _documented(inspect.getdoc(formula) or ""),
+        "__doc__": inspect.getdoc(formula),
         "__module__": formula.__module__,
         "__qualname__": formula.__qualname__,
         "formula": staticmethod(formula),
     }
     return type(formula.__name__, (FormulaPolicy,), body)
-
-
-def _documented(text: str) -> str:
-    """The formula's docstring, with the parameter that every agent of this kind has."""
-    begin, args, rest = text.partition("\n\nArgs:\n")
-    return f'{begin}\n\nArgs:\n    tie: Among equal indices play the "first" arm, or a "random" one.\n{args and rest}'
 
 
 def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, Any, Any]:

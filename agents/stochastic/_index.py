@@ -11,29 +11,19 @@ An arm that was never played comes first, in arm order (or at random with ``tie=
 from __future__ import annotations
 
 from functools import cache, partial
-from typing import Any, Literal
+from typing import Any
 
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, argmax, argmax_random, inline, kernel, lane_of, unsigned
-from bandits.numerics.streams import Stream, Streams
+from bandits.numerics.kernels import HUGE, argmax, inline, kernel, lane_of, unsigned
+from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 
+from .._policy import ScorePolicy, Tie
 from ._rewards import need_unit_interval
 
-__all__ = [
-    "CountingPolicy",
-    "IndexPolicy",
-    "Tie",
-    "add_reward",
-    "check_prior",
-    "leave_out",
-    "play_largest",
-    "update_means",
-]
-
-Tie = Literal["first", "random"]
+__all__ = ["CountingPolicy", "IndexPolicy", "Tie", "add_reward", "check_prior", "update_means"]
 
 
 @inline
@@ -90,37 +80,7 @@ def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
     return any_unplayed
 
 
-def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
-    """Give arms that are not there in round t an index (K, B) below all others."""
-    if problem.absent is not None:
-        np.copyto(index, -HUGE, where=problem.absent(t))
-
-
-def play_largest(
-    problem: Problem, tie: Stream | None, t: int, scores: FloatArray, action: IntArray, score: FloatArray
-) -> IntArray:
-    """Find the arm with the largest score, of those that are there.
-
-    Args:
-        problem: What the agent may know.
-        tie: Where to draw one of equals; None takes the lowest.
-        t: The round.
-        scores: Of every arm, (K, B).
-        action: Where to write the arms, (B,).
-        score: Where to write their scores, (B,).
-
-    Returns:
-        ``action``.
-    """
-    leave_out(problem, t, scores)
-    if tie is None:
-        argmax(scores, action, score)
-    else:
-        argmax_random(scores, tie.uniforms(t, scores.shape[0]), action, score)
-    return action
-
-
-class IndexPolicy:
+class IndexPolicy(ScorePolicy):
     """Play the arm with the largest index.
 
     Attributes:
@@ -135,15 +95,13 @@ class IndexPolicy:
     remembers = ()
 
     def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
+        super().__init__(problem, streams, tie)
         shape = (problem.n_arms, streams.size)
         self.pulls = zeros(shape)
         self.reward_sum = zeros(shape)
         self.mean = zeros(shape)
-        self._problem, self._tie = problem, streams.ties if tie == "random" else None
         self._needs_every_index = self._tie is not None or problem.absent is not None
         self._index = empty(shape)
-        self._action = zeros(streams.size, np.int64)
-        self._best = empty(streams.size)
         self._unplayed = 1
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -155,10 +113,6 @@ class IndexPolicy:
         if self._unplayed:
             self._unplayed = unplayed_first(self._index, self.pulls)
         return self.largest(t, self._index)
-
-    def largest(self, t: int, index: FloatArray) -> IntArray:
-        """Arm with the largest index, of those that are there; ties are broken as configured."""
-        return play_largest(self._problem, self._tie, t, index, self._action, self._best)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.learn_each(t, action, feedback.reward)

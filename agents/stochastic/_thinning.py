@@ -36,7 +36,7 @@ from bandits.numerics.philox import UNIFORM_SERIES, Key, gamma_at, uniform_at, u
 from bandits.numerics.streams import Stream, gamma_first_trials
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from ._index import leave_out
+from .._policy import leave_out
 
 __all__ = ["BetaRace", "log_beta"]
 

@@ -96,7 +96,6 @@ class DelayedUCB(IndexPolicy):
     Args:
         c: Exploration constant of UCB1.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
-        tie: Among equal indices play the "first" arm, or a "random" one.
         longest_delay: Longest delay of rewards that arrive, in rounds. None if no reward is lost.
 
     Attributes:

@@ -183,7 +183,6 @@ class GLRKLUCB(IndexPolicy):
         restart: Forget the "arm" that has changed, or "all" arms.
         budget: That of the "paper", ``log(n) + 3 log(log(n))``; of its "code", ``log(n)``; or of the "thesis",
             ``3 log(n)``. A smaller one loses less where means rarely change, and more where they often do.
-        tie: Among equal indices play the "first" arm, or a "random" one.
 
     Attributes:
         pulls, mean: Plays and empirical mean of each arm since it was forgotten, shape (K, B).

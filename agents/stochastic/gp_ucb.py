@@ -44,8 +44,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
-from .._policy import ScorePolicy
-from ._index import Tie
+from .._policy import ScorePolicy, Tie
 from ._rewards import NoiseLevel, noise_scale
 
 __all__ = ["GPUCB", "GPThompson"]

@@ -49,11 +49,7 @@ def refresh_log(log_pulls: FloatArray, pulls: FloatArray, action: IntArray, lane
 
 @register_agent("imed", source="Honda and Takemura (2015), Alg. 1")
 class IMED(IndexPolicy):
-    """Smallest sum of empirical divergence and logarithm of the pulls.
-
-    Args:
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
+    """Smallest sum of empirical divergence and logarithm of the pulls."""
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         super().__init__(problem, streams, tie)

@@ -90,7 +90,6 @@ class MOSS(IndexPolicy):
         anytime: Use the current round in place of the horizon, as [2] does.
         alpha: Constant of the anytime version; [2] uses 1.35 in its experiments.
         scale: Twice the sub-Gaussian constant of the rewards. Default: given by the environment.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     uses_horizon = True

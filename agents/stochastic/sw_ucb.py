@@ -82,7 +82,6 @@ class SWUCB(FormulaPolicy):
         changes: How often the means change up to the horizon, at least 1. Only used in that formula.
         xi: Exploration constant; [1] uses 0.6 in its experiments, and more than 1/2 in its bound.
         scale: Twice the sub-Gaussian constant of the rewards. Default: given by the environment.
-        tie: Among equal indices play the "first" arm, or a "random" one.
 
     Attributes:
         pulls: Plays within the window, shape (K, B).

@@ -22,7 +22,7 @@ from bandits.protocol import Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
-from ._index import Tie
+from .._policy import Tie
 from .ucb1 import UCB1
 
 __all__ = ["UCBAlpha"]
@@ -35,7 +35,6 @@ class UCBAlpha(UCB1):
     Args:
         alpha: Exploration constant.
         scale: Standard deviation, or width of the rewards' interval. Default: given by the environment.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     def __init__(

@@ -22,8 +22,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._policy import Tie
 from ._formula import FormulaPolicy
-from ._index import Tie
 from ._rewards import reward_interval
 
 __all__ = ["UCBTuned"]
@@ -31,11 +31,7 @@ __all__ = ["UCBTuned"]
 
 @register_agent("ucb_tuned", source="Auer et al. (2002), Sect. 4")
 class UCBTuned(FormulaPolicy):
-    """UCB1 with the empirical variance in place of Hoeffding's worst case.
-
-    Args:
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
+    """UCB1 with the empirical variance in place of Hoeffding's worst case."""
 
     @staticmethod
     def formula(mean: float, pulls: float, square_sum: float, t: float) -> float:

@@ -23,8 +23,8 @@ from bandits.protocol import Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
+from .._policy import Tie
 from ._formula import FormulaPolicy
-from ._index import Tie
 from ._rewards import reward_interval
 
 __all__ = ["UCBV"]
@@ -37,7 +37,6 @@ class UCBV(FormulaPolicy):
     Args:
         zeta: Exploration constant; the bound above is for 1.2.
         c: Weight of the last term.
-        tie: Among equal indices play the "first" arm, or a "random" one.
     """
 
     @staticmethod
