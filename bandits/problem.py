@@ -205,4 +205,4 @@ class Feedback:
         """Of a list (M, B), what was seen: arms, what they showed, and their replications, each (n,)."""
         assert self.observations is not None  # lists have them
         place, lane = np.nonzero(~np.isnan(self.observations))
-        return action[place, lane], self.observations[place, lane], lane
+        return action[place, lane], self.observations[place, lane], lane.copy()  # contiguous, as kernels expect
