@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy import float64, int64, uint64
 
-from .kernels import exp, inline, log
+from .kernels import exp, inline, log, polynomial
 
 __all__ = [
     "Key",
@@ -53,7 +53,14 @@ BERNOULLI_TABLE, ORDER = 14, 15
 _LOW = uint64(0xFFFFFFFF)
 _M0, _M1 = uint64(0xD2511F53), uint64(0xCD9E8D57)
 _W0, _W1 = uint64(0x9E3779B9), uint64(0xBB67AE85)
-
+_SINE = (
+    1.58969099521155010221e-10, -2.50507602534068634195e-08, 2.75573137070700676789e-06, -1.98412698298579493134e-04,
+    8.33333333332248946124e-03, -1.66666666666666324348e-01,
+)  # fmt: skip  # coefficients in rows
+_COSINE = (
+    -1.13596475577881948265e-11, 2.08757232129817482790e-09, -2.75573143513906633035e-07, 2.48015872894767294178e-05,
+    -1.38888888888741095749e-03, 4.16666666666666019037e-02,
+)  # fmt: skip  # coefficients in rows
 
 Word = Any  # in compiled code: a 64-bit word, a lane or slot number, or a float
 
@@ -112,37 +119,8 @@ def _sin_cos_turn(word: Word) -> tuple[Word, Word]:
     y = (float64(int64((word << uint64(2)) >> uint64(12))) + 0.5) * (0.78539816339744830962 / 2251799813685248.0)
     y = y - 0.78539816339744830962
     z = y * y
-    s = y + y * z * (
-        -1.66666666666666324348e-01
-        + z
-        * (
-            8.33333333332248946124e-03
-            + z
-            * (
-                -1.98412698298579493134e-04
-                + z * (2.75573137070700676789e-06 + z * (-2.50507602534068634195e-08 + z * 1.58969099521155010221e-10))
-            )
-        )
-    )
-    c = (
-        1.0
-        - 0.5 * z
-        + z
-        * z
-        * (
-            4.16666666666666019037e-02
-            + z
-            * (
-                -1.38888888888741095749e-03
-                + z
-                * (
-                    2.48015872894767294178e-05
-                    + z
-                    * (-2.75573143513906633035e-07 + z * (2.08757232129817482790e-09 + z * -1.13596475577881948265e-11))
-                )
-            )
-        )
-    )
+    s = y + y * z * polynomial(z, _SINE)
+    c = 1.0 - 0.5 * z + z * z * polynomial(z, _COSINE)
     swap = (quadrant & uint64(1)) != 0
     sine = c if swap else s
     cosine = s if swap else c
