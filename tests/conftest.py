@@ -47,7 +47,7 @@ def pytest_collection_finish():
 
 @pytest.fixture(autouse=True, scope="session")
 def key_of_the_tests(tmp_path_factory):
-    """Tests seal plug-ins with a key of their own, and leave the user's alone."""
+    """Tests sign plug-ins with a key of their own, and leave the user's alone."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
         yield
