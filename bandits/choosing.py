@@ -122,27 +122,18 @@ def _losses(log: Log) -> list[dict[str, Any]]:
 
 def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
     """A table of `Situation.ranking`, and in words which algorithm to take."""
-    heads = [
-        "algorithm",
-        "clicks lost per\n1,000 visitors",
-        "\n95 % interval",
-        "in 1 of 20\nproblems",
-        "of what the best\narm would get",
-    ]
-    rows = [
-        [
-            row["algorithm"],
-            f"{row['lost']:.2f}",
-            f"{row['low']:.2f} to {row['high']:.2f}",
-            f"above {row['worst']:.1f}",
-            f"{100 * row['reached']:.0f} %",
-        ]
-        for row in ranking["algorithms"]
-    ]
+    rows = ranking["algorithms"]
+    columns = {
+        "algorithm": [row["algorithm"] for row in rows],
+        "clicks lost per\n1,000 visitors": [f"{row['lost']:.2f}" for row in rows],
+        "\n95 % interval": [f"{row['low']:.2f} to {row['high']:.2f}" for row in rows],
+        "in 1 of 20\nproblems": [f"above {row['worst']:.1f}" for row in rows],
+        "of what the best\narm would get": [f"{100 * row['reached']:.0f} %" for row in rows],
+    }
     low, high = map(rate_text, ranking["rates"])
     title = f"{ranking['arms']} arms, clicked by {low} to {high} of {ranking['visitors']:,} visitors"
     source = f"From {ranking['problems']:,} random problems of this kind, the same for all."
-    return [TextTable(title, heads, rows), verdict(ranking), source]
+    return [TextTable.of(title, columns), verdict(ranking), source]
 
 
 def verdict(ranking: Mapping[str, Any]) -> str:

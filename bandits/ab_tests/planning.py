@@ -59,26 +59,23 @@ def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
     yield f"From {forecast['replications']:,} simulated tests. Percentages are within {error:.2g} points (95 % level)."
 
 
-def _costs(title: str, methods: Sequence[Mapping[str, Any]], days: str) -> TextTable:
-    heads = ["method", "lost\nconversions", f"lost in the\nnext {days}", "ships\nthe best", "days\nneeded", "\npower"]
-    rows = [
-        [
-            row["method"],
-            f"{row['lost']:,.0f} ± {math.ceil(row['lost_error']):,}",
-            f"{row['lost_later']:,.0f}",
-            f"{100 * row['right']:.0f} %",
-            f"{row['days']:.0f}",
-            f"{100 * row['found']:.0f} %",
-        ]
-        for row in methods
-    ]
-    return TextTable(title, heads, rows)
+def _costs(title: str, rows: Sequence[Mapping[str, Any]], days: str) -> TextTable:
+    columns = {
+        "method": [row["method"] for row in rows],
+        "lost\nconversions": [f"{row['lost']:,.0f} ± {math.ceil(row['lost_error']):,}" for row in rows],
+        f"lost in the\nnext {days}": [f"{row['lost_later']:,.0f}" for row in rows],
+        "ships\nthe best": [f"{100 * row['right']:.0f} %" for row in rows],
+        "days\nneeded": [f"{row['days']:.0f}" for row in rows],
+        "\npower": [f"{100 * row['found']:.0f} %" for row in rows],
+    }
+    return TextTable.of(title, columns)
 
 
-def _false_alarms(title: str, methods: Sequence[Mapping[str, Any]]) -> TextTable:
-    heads = ["method", "false alarms\n(type I error)", "days\nneeded", "largest share of\nthe last day's visitors"]
-    rows = [
-        [row["method"], f"{100 * row['found']:.1f} %", f"{row['days']:.0f}", f"{100 * row['share']:.0f} %"]
-        for row in methods
-    ]
-    return TextTable(title, heads, rows)
+def _false_alarms(title: str, rows: Sequence[Mapping[str, Any]]) -> TextTable:
+    columns = {
+        "method": [row["method"] for row in rows],
+        "false alarms\n(type I error)": [f"{100 * row['found']:.1f} %" for row in rows],
+        "days\nneeded": [f"{row['days']:.0f}" for row in rows],
+        "largest share of\nthe last day's visitors": [f"{100 * row['share']:.0f} %" for row in rows],
+    }
+    return TextTable.of(title, columns)

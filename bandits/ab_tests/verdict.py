@@ -101,22 +101,19 @@ def _table(verdict: Verdict) -> TextTable:
     mean = "converted" if verdict.unit is None else f"{verdict.unit}\nper visitor"
     level = f"{100 * (1 - verdict.alpha):g} % interval"
     ahead = f"{verdict.leader} ahead by{', in points' if verdict.unit is None else ''}\n({level})"
-    heads = ["variant", "visitors", mean, level, ahead, "p", "chance to\nbe the best", "risk per\n1,000 visitors"]
-    rows = [
-        [
-            variant.name,
-            f"{variant.visitors:,}",
-            _mean_text(verdict, variant),
-            _range_text(verdict, variant),
-            "" if variant.p is None else _lead_text(verdict, variant),
-            "" if variant.p is None else p_text(variant.p).removeprefix("p = ").removeprefix("p "),
-            _chance_text(variant.chance),
-            _risk_text(variant),
-        ]
-        for variant in verdict.variants
-    ]
+    rows = verdict.variants
+    columns = {
+        "variant": [row.name for row in rows],
+        "visitors": [f"{row.visitors:,}" for row in rows],
+        mean: [_mean_text(verdict, row) for row in rows],
+        level: [_range_text(verdict, row) for row in rows],
+        ahead: ["" if row.p is None else _lead_text(verdict, row) for row in rows],
+        "p": ["" if row.p is None else p_text(row.p).removeprefix("p = ").removeprefix("p ") for row in rows],
+        "chance to\nbe the best": [_chance_text(row.chance) for row in rows],
+        "risk per\n1,000 visitors": [_risk_text(row) for row in rows],
+    }
     visitors = count(sum(variant.visitors for variant in verdict.variants), "visitor")
-    return TextTable(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", heads, rows)
+    return TextTable.of(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", columns)
 
 
 def _in_words(verdict: Verdict) -> list[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -133,37 +133,32 @@ class ClickResult:
         """Whether policies do better, a table of them, and the remarks."""
         return [*self.conclusions, *([self._policy_table()] if self.learning else []), *self.remarks]
 
+    def _figures(self, rows: Sequence[Mapping[str, Any]]) -> dict[str, list[str]]:
+        """The columns that arms and policies have alike."""
+        cell = self.unit.cell
+        return {
+            self.unit.head: [cell(row["per_1000"]) for row in rows],
+            "95 % interval": [f"{cell(row['low'])} to {cell(row['high'])}" for row in rows],
+        }
+
     def _arm_table(self) -> TextTable:
-        unit = self.unit
-        body = [
-            [
-                row["arm"],
-                f"{row['visitors']:,}",
-                unit.cell(row["per_1000"]),
-                f"{unit.cell(row['low'])} to {unit.cell(row['high'])}",
-            ]
-            for row in self.arms.rows[:MOST_ARMS]
-        ]
-        if (more := len(self.arms.rows) - MOST_ARMS) > 0:
-            body.append([f"{more} more", "", "", ""])
+        rows, rest = self.arms.rows[:MOST_ARMS], self.arms.rows[MOST_ARMS:]
         where = "at one of the places" if "by_place" in self.log else "shown to everybody"
-        return TextTable(self.title, [where, "visitors", unit.head, "95 % interval"], body)
+        columns = {where: [row["arm"] for row in rows], "visitors": [f"{row['visitors']:,}" for row in rows]}
+        table = TextTable.of(self.title, columns | self._figures(rows))
+        if rest:
+            table.rows.append([f"{len(rest)} more", "", "", ""])
+        return table
 
     def _policy_table(self) -> TextTable:
         """The policies, and what was shown."""
-        unit = self.unit
-        body = [
-            [
-                row["policy"],
-                unit.cell(row["per_1000"]),
-                f"{unit.cell(row['low'])} to {unit.cell(row['high'])}",
-                "" if row.get("simulator") is None else unit.cell(row["simulator"]) + " (!)" * row["simulator_is_off"],
-            ]
-            for row in [*self.policies, self._shown]
+        rows = [*self.policies, self._shown]
+        columns = {"policy": [row["policy"] for row in rows], **self._figures(rows)}
+        simulated = [
+            "" if row.get("simulator") is None else self.unit.cell(row["simulator"]) + " (!)" * row["simulator_is_off"]
+            for row in rows
         ]
-        heads = ["policy", unit.head, "95 % interval", "in a fitted\nsimulator"]
-        width = 4 if any(row["simulator"] is not None for row in self.learning) else 3
-        return TextTable("", heads[:width], [row[:width] for row in body])
+        return TextTable.of("", columns | {"in a fitted\nsimulator": simulated} if any(simulated) else columns)
 
     def as_json(self) -> dict[str, Any]:
         """The result as plain data."""
@@ -180,12 +175,4 @@ class ClickResult:
 
     def __str__(self) -> str:
         """The words and tables."""
-        import pandas as pd
-
-        def text(part: str | TextTable) -> str:
-            if isinstance(part, str):
-                return part
-            frame = pd.DataFrame(part.rows, columns=[head.replace("\n", " ") for head in part.columns])
-            return f"{part.title}\n{frame.to_string(index=False)}\n"
-
-        return "\n".join(map(text, [*self.arm_parts(), *self.policy_parts()])).rstrip()
+        return "\n".join(map(str, [*self.arm_parts(), *self.policy_parts()]))

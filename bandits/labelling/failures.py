@@ -86,26 +86,23 @@ class FailureResult:
 
     def parts(self) -> Parts:
         """The title, a table of the kinds, and the remarks."""
-        heads = ["errors", "of checked\nanswers there", "typical rows"]
-        rows = [[f"{kind.errors:,}", f"{kind.checked:,}", ", ".join(map(str, kind.rows))] for kind in self.kinds]
-        mistakes, texts = [kind.mistake for kind in self.kinds], [kind.text for kind in self.kinds]
-        for head, values in (("mostly", mistakes), ("such as", texts)):
-            if any(value is not None for value in values):
-                heads.append(head)
-                rows = [[*row, shortened(value or "", 60)] for row, value in zip(rows, values, strict=True)]
-        return [self.title, *([TextTable("", heads, rows, right=(0, 1))] if rows else []), *self.remarks]
+        kinds = self.kinds
+        columns = {
+            "errors": [f"{kind.errors:,}" for kind in kinds],
+            "of checked\nanswers there": [f"{kind.checked:,}" for kind in kinds],
+            "typical rows": [", ".join(map(str, kind.rows)) for kind in kinds],
+            "mostly": [shortened(kind.mistake or "", 60) for kind in kinds],
+            "such as": [shortened(kind.text or "", 60) for kind in kinds],
+        }
+        table = TextTable.of("", {head: cells for head, cells in columns.items() if any(cells)}, right=(0, 1))
+        return [self.title, *([table] if kinds else []), *self.remarks]
 
     def as_json(self) -> dict[str, Any]:
         """All of it as plain data."""
         return asdict(self)
 
     def __str__(self) -> str:
-        rows = [
-            f"  {kind.errors} of {kind.checked} there{f', mostly {kind.mistake}' if kind.mistake else ''}: rows "
-            f"{', '.join(map(str, kind.rows))}{f', such as {shortened(kind.text, 60)!r}' if kind.text else ''}"
-            for kind in self.kinds
-        ]
-        return "\n".join([self.title, *rows, *self.remarks])
+        return "\n".join(map(str, self.parts()))
 
 
 def failures(

@@ -34,7 +34,7 @@ from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
 from .several_runs import as_one_run
-from .tables import as_html, as_text, summary_notes, summary_tables
+from .tables import as_html, summary_notes, summary_tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -61,7 +61,7 @@ class Log(Records):
 
     def __repr__(self) -> str:
         tables, notes = self._glance()
-        return "\n".join([*self._head(), *map(as_text, tables), *notes])
+        return "\n".join([*self._head(), *map(str, tables), *notes])
 
     def _repr_html_(self) -> str:
         """For a notebook: the table of mean regret (or reward, where that is all that is known), and its curves."""

@@ -11,7 +11,7 @@ from ..statistics.comparison import LARGER_IS_BETTER
 from ..text.html import Html, html, joined
 from ..text.numbers import interval, number
 from ..text.tables import TextTable
-from ..text.wording import count, one_line
+from ..text.wording import count
 from .cells import CellFacts
 
 if TYPE_CHECKING:
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
 
 __all__ = [
     "as_html",
-    "as_text",
     "environment_notes",
     "pivot_tables",
     "summary_notes",
@@ -60,7 +59,7 @@ def _of_environment(environment: str, rows: pd.DataFrame, column: str) -> TextTa
     if rows["run_steps_per_s"].notna().any():
         columns["M rounds/s"] = [number(value / 1e6, 3) for value in rows["run_steps_per_s"]]
     title = f"{environment}   T = {t:,}, {count(n, 'replication')}{bound}"
-    return TextTable(title, list(columns), [list(row) for row in zip(*columns.values(), strict=True)])
+    return TextTable.of(title, columns)
 
 
 def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
@@ -105,17 +104,6 @@ def _is_oracle(facts: CellFacts) -> bool:
         return lookup("agent", facts.agent_name).abilities.is_oracle
     except UnknownName:  # from a plug-in that is not loaded
         return False
-
-
-def as_text(table: TextTable) -> str:
-    """Aligned columns below the title."""
-    lines = [[one_line(cell) for cell in row] for row in (table.columns, *table.rows)]
-    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    aligned = [
-        "  ".join([line[0].ljust(widths[0]), *(c.rjust(w) for c, w in zip(line[1:], widths[1:], strict=True))]).rstrip()
-        for line in lines
-    ]
-    return "\n".join([one_line(table.title), *(f"  {line}" for line in aligned)])
 
 
 def as_html(table: TextTable) -> Html:

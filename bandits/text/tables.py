@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -24,6 +24,19 @@ class TextTable:
     columns: list[str]
     rows: list[list[str]]
     right: Sequence[int] | None = None
+
+    @classmethod
+    def of(cls, title: str, columns: Mapping[str, Iterable[str]], right: Sequence[int] | None = None) -> TextTable:
+        """The table with these cells below these heads."""
+        return cls(title, list(columns), [list(row) for row in zip(*columns.values(), strict=True)], right)
+
+    def __str__(self) -> str:
+        """Aligned columns below the title."""
+        heads = [head.replace("\n", " ").strip() for head in self.columns]
+        lines = [[one_line(cell) for cell in row] for row in (heads, *self.rows)]
+        widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+        aligned = ["  ".join([name.ljust(widths[0]), *map(str.rjust, rest, widths[1:])]) for name, *rest in lines]
+        return "\n".join([one_line(self.title), *(f"  {line.rstrip()}" for line in aligned)])
 
 
 Parts = Iterable[str | TextTable]
