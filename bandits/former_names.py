@@ -15,6 +15,9 @@ from typing import Any
 __all__ = ["MOVED", "RENAMED", "install"]
 
 MOVED = {  # modules, without "bandits."
+    "cli.bench": "bench.rounds",
+    "cli.neural_bench": "bench.neural",
+    "cli.requests": "cli.experiments",
     "numerics.number_files": "tables.number_files",
     "neural.training.weights": "store.cache",
     "plots.gains": "plots.trials.gains",
@@ -26,6 +29,8 @@ MOVED = {  # modules, without "bandits."
     "results.trial_summaries": "results.trials.summaries",
 }
 RENAMED = {  # by module: the former name, and where it is today
+    "cli.bench": {name: f"bench.workloads:{name}" for name in ("WORKLOADS", "Workload")},
+    "cli.bound": {name: f"cli.typed_numbers:{name}" for name in ("read_means", "read_sigma")},
     "errors": {
         "place_in": "errors:location_in",
         "place_of": "errors:location_of",
@@ -49,6 +54,8 @@ RENAMED = {  # by module: the former name, and where it is today
     "plugins.trust": {"seal": "plugins.trust:signature"},
     "results.cells": {"told_apart": "results.several_runs:as_one_run"},
     "results.claims": {"Answer": "results.trials.claims:Outcome", "answers": "results.trials.claims:outcomes_of"},
+    "results.tables": {"as_text": "former_names:_as_text"},
+    "scheduler.run_jobs": {"terminate_as_interrupt": "scheduler.processes:terminate_as_interrupt"},
     "scheduler.jobs": {"CellJob": "scheduler.jobs:Job"},
     "simulation.cell": {"told": "simulation.pairing:problem_for"},
     "simulation.shuffled": {"told_apart": "simulation.shuffled:why_not_shuffled"},
@@ -89,6 +96,10 @@ class _Loader(SourceFileLoader):
 
         home = import_module(f"bandits.{MOVED[short]}") if short in MOVED else module
         vars(module).update(__getattr__=look_up, __all__=[*getattr(home, "__all__", ()), *renamed])
+
+
+def _as_text(table: Any) -> str:
+    return str(table)
 
 
 def _expect_family(found: Any, model: str, *families: str) -> None:

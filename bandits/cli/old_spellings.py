@@ -12,6 +12,7 @@ OLD_FLAGS = {  # command and flag: the flag that the help shows, and what stands
     ("run", "--only"): ("--agents", ""),
     ("run", "--agent"): ("--agents", "+"),
     ("tune", "--only"): ("--agents", ""),
+    ("show", "--by"): ("--for-each", ""),
     ("compare", "--against"): ("--reference", ""),
     ("plot", "--log"): ("--log-axes", ""),
     ("choose", "--every"): ("--batch-every", ""),

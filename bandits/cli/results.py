@@ -73,10 +73,11 @@ def show(
     ] = None,
     best: Annotated[
         str | None,
-        Option(metavar="METRIC", help="For neural runs: show only the arm with the best mean of METRIC."),
+        Option(metavar="METRIC", help="For neural runs: show only the variant with the best mean of METRIC."),
     ] = None,
     by: Annotated[
-        str | None, Option(metavar="PARAM,...", help="With --best: the best arm for each value of PARAM.")
+        str | None,
+        Option("--for-each", metavar="PARAM,...", help="With --best: the best variant for each value of PARAM."),
     ] = None,
     judge: Annotated[
         str | None,
@@ -100,7 +101,7 @@ def show(
     opened = selection.of(selection.load(runs))
     if against is not None:
         if not isinstance(opened, Log):
-            raise BadParameter("--against does not work with neural runs; use --best METRIC --by PARAM")
+            raise BadParameter("--against does not work with neural runs; use --best METRIC --for-each PARAM")
         column = opened.column(column)
         pivot = opened.pivot(against, at, column=column)
         _name_damaged(opened)
@@ -116,7 +117,7 @@ def show(
         print_json(scores.to_dict("records")) if as_json else print_judged(scores)
         return
     if best is None and by is not None:
-        raise BadParameter("--by works only with --best METRIC")
+        raise BadParameter("--for-each works only with --best METRIC")
     if best is not None and isinstance(opened, Log):
         raise BadParameter("--best works only with neural runs; 'bandits compare' shows the best agent")
     if best is not None and column is not None:
@@ -144,8 +145,8 @@ def compare(
     reference: Annotated[
         str | None,
         Option(
-            metavar="ARM",
-            help="For neural runs: compare only with this arm; 'all' compares every pair. Default: as declared.",
+            metavar="VARIANT",
+            help="For neural runs: compare only with this variant; 'all' compares every pair. Default: as declared.",
         ),
     ] = None,
     alpha: Annotated[float, Option(help="Largest probability of a wrong claim about any pair.")] = 0.05,
@@ -155,8 +156,8 @@ def compare(
     """Compare every pair of agents, and say which is better.
 
     Agents are compared in each replication, and p-values are corrected for the number of pairs. If there are many
-    pairs, only those of the best agent are printed. For neural runs, this compares the arms of each task, and --agents
-    takes names of trials. It prints the pairs that the most important metric separates, and counts the others.
+    pairs, only those of the best agent are printed. For neural runs, this compares the variants of each task, and
+    --agents takes names of trials. It prints the pairs that the most important metric separates, and counts the others.
 
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """

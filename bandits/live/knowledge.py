@@ -28,22 +28,22 @@ FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}} 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
     """Everything that an agent keeps, or only what has a public name. Arrays are its own, not copies."""
-    knowledge = {path: leaf.value for path, leaf in _leaves(agent).items()}
-    return {path: value for path, value in knowledge.items() if "/_" not in f"/{path}"} if public else knowledge
+    known = {path: leaf.value for path, leaf in _leaves(agent).items()}
+    return {path: value for path, value in known.items() if "/_" not in f"/{path}"} if public else known
 
 
-def renamed(saved: Mapping[str, Any], current: Iterable[str]) -> dict[str, Any]:
+def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
     """What a file says of the paths that are there, which may have had other names when it was written.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
-    knowledge = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
-    knowledge |= {name: value for name, value in saved.items() if "/_" not in f"/{name}"}
-    former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in current}
-    return {path: knowledge[name] for path, old in former.items() for name in (old, path) if name in knowledge}
+    known = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
+    known |= {name: value for name, value in saved.items() if "/_" not in f"/{name}"}
+    former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in there}
+    return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
 
 
-def put(knowledge: Mapping[str, Any], agent: Agent) -> None:
+def put(known: Mapping[str, Any], agent: Agent) -> None:
     """Let an agent know what another one does, as far as it has these paths.
 
     Paths are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
@@ -51,7 +51,7 @@ def put(knowledge: Mapping[str, Any], agent: Agent) -> None:
     """
     by_path = _leaves(agent)
     holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}
-    for path, value in knowledge.items():
+    for path, value in known.items():
         leaf = by_path.get(path)
         if leaf is None:
             within, _, name = path.rpartition("/")
@@ -83,10 +83,10 @@ def wipe(agent: Agent, twin: Agent) -> None:
                 value[leftovers] = 0
 
 
-def difference(knowledge: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
+def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
     """The first path where two agents differ in a single bit; None if there is none."""
-    paths = (*knowledge, *(other.keys() - knowledge.keys()))
-    return next((p for p in paths if p not in knowledge or p not in other or not _same(knowledge[p], other[p])), None)
+    paths = (*known, *(other.keys() - known.keys()))
+    return next((p for p in paths if p not in known or p not in other or not _same(known[p], other[p])), None)
 
 
 def is_array(value: Any) -> bool:

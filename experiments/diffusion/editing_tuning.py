@@ -4,7 +4,7 @@ The candidate of the best edit_score is what that study calls tuned. Test images
 network is good enough:
 
     bandits run editing_tuning --full --out results/tuning
-    bandits show results/tuning --best edit_score --by edit,method
+    bandits show results/tuning --best edit_score --for-each edit,method
 
 What was chosen stands in `editing_parameters`. The smoke size tries the machinery: networks of a hundredth of the
 training, two images, nine calls of the network.

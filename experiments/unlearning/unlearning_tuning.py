@@ -4,7 +4,7 @@ Each candidate unlearns, and is judged by the truth, as the authors do; but with
 compares methods on networks that no option was chosen for:
 
     bandits run unlearning_tuning --smoke --out results/tuning
-    bandits show results/tuning --best distance --by method
+    bandits show results/tuning --best distance --for-each method
 
 What was chosen stands in `tuned_parameters`. The full size would choose for larger networks, and has not been run.
 """
