@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
+from functools import wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any
 
 __all__ = ["MOVED", "RENAMED", "install"]
@@ -52,6 +53,7 @@ RENAMED = {  # by module: the former name, and where it is today
     "plots.files": {"save_answer": "plots.files:save_overview"},
     "plots.trials": {"draw_steps": "plots.trials.steps:draw_steps"},
     "plugins.trust": {"seal": "plugins.trust:signature"},
+    "results.arms": {"Arm": "results.trials.variants:Variant", "arms_of": "results.trials.variants:variants_of"},
     "results.cells": {"told_apart": "results.several_runs:as_one_run"},
     "results.claims": {"Answer": "results.trials.claims:Outcome", "answers": "results.trials.claims:outcomes_of"},
     "results.tables": {"as_text": "former_names:_as_text"},
@@ -62,6 +64,7 @@ RENAMED = {  # by module: the former name, and where it is today
     "store.checksums": {"seal": "store.checksums:with_checksum", "unseal": "store.checksums:verified"},
     "text.comparisons": {"answer_line": "text.comparisons:claim_line"},
 }
+ARGUMENTS = {"variant": "arm", "variants": "arms"}  # of functions that are asked for by a former name: what they were
 
 
 def install() -> None:
@@ -92,10 +95,23 @@ class _Loader(SourceFileLoader):
             if name not in renamed and (short not in MOVED or name.startswith("__")):
                 raise AttributeError(f"module {self.name!r} has no attribute {name!r}")
             home, _, today = (renamed.get(name) or f"{MOVED[short]}:{name}").partition(":")
-            return getattr(import_module(f"bandits.{home}"), today)
+            value = getattr(import_module(f"bandits.{home}"), today)
+            return _with_former_arguments(value) if isinstance(value, FunctionType) else value
 
         home = import_module(f"bandits.{MOVED[short]}") if short in MOVED else module
         vars(module).update(__getattr__=look_up, __all__=[*getattr(home, "__all__", ()), *renamed])
+
+
+def _with_former_arguments(function: FunctionType) -> Any:
+    from inspect import signature
+
+    today = {ARGUMENTS[name]: name for name in signature(function).parameters if name in ARGUMENTS}
+
+    @wraps(function)
+    def call(*values: Any, **named: Any) -> Any:
+        return function(*values, **{today.get(name, name): value for name, value in named.items()})
+
+    return call if today else function
 
 
 def _as_text(table: Any) -> str:

@@ -41,7 +41,7 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
         for line in _winners(pairs):
             say(f"  {line}")
         for name, its_pairs in more:
-            if any(pair.gain for pair in its_pairs):  # else it says the same of every arm
+            if any(pair.gain for pair in its_pairs):  # else it says the same of every variant
                 others.setdefault(name, []).extend(its_pairs)
     if others:
         say("Other metrics (--column NAME shows their pairs):")
@@ -58,7 +58,7 @@ def _separated(pairs: Sequence[Comparison]) -> str:
 
 
 def _winners(pairs: Sequence[Comparison]) -> list[str]:
-    """Who is better than whom, and by how much: a line for each pair with a reference, or else for each better arm."""
+    """Who is better than whom, and by how much: a line for each pair with a reference, else for each winner."""
     way = "better" if pairs[0].judged else "lower"
     beaten: dict[str, list[str]] = {}
     for pair in pairs:

@@ -46,8 +46,10 @@ __all__ = [
 def print_summary(opened: Log | NeuralLog, summary: pd.DataFrame, column: str | None = None) -> None:
     """Mean regret, or another column: a table for each environment, the best agent first. Of a neural run: metrics."""
     if not isinstance(opened, Log):
-        arms = opened.arms()
-        print_metrics(summary, ranked(opened, arms), [name for arm in arms for name in arm.first.headline])
+        variants = opened.variants()
+        print_metrics(
+            summary, ranked(opened, variants), [name for variant in variants for name in variant.first.headline]
+        )
         return
     column = opened.column(column)
     best_arm_tables, summary = apart(opened, summary) if column == "regret" else ([], summary)
@@ -65,7 +67,7 @@ def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
 
 
 def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Sequence[str] = ()) -> None:
-    """Mean of each metric of each arm, grouped by metric and task, in order of declaration; below it what it cost.
+    """Mean of each metric of each variant, grouped by metric and task, in order of declaration; below it what it cost.
 
     Args:
         summary: Rows of `NeuralLog.summary`.

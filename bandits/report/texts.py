@@ -19,17 +19,17 @@ EXPLAINED = "Texts that each method wrote. Words on a strong ground came first, 
 
 
 def written_texts(opened: NeuralLog) -> list[Html]:
-    """A section with some texts of the best arm of each method; none where no trial kept any."""
+    """A section with some texts of the best variant of each method; none where no trial kept any."""
     parts = []
-    for arms in by_task(opened.arms()):
+    for variants in by_task(opened.variants()):
         written = [
             html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=joined(map(_text, texts)))
-            for method, arm in representatives(opened, arms).items()
-            if (texts := _first(opened.texts(arm.first)))
+            for method, variant in representatives(opened, variants).items()
+            if (texts := _first(opened.texts(variant.first)))
         ]
         if written:
             parts.append(
-                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=arms[0].task, written=joined(written))
+                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=joined(written))
             )
     if not parts:
         return []

@@ -109,9 +109,12 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
 def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
     """A fold for each metric, the most telling first, with a table for each task; and one for what it cost."""
     summary, (labels, shared) = opened.summary(), opened.short_labels()
-    names = {arm.first.cell: labels[arm.first.cell] if arm.first.plain else arm.label for arm in opened.arms()}
+    names = {
+        variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
+        for variant in opened.variants()
+    }
     metrics, folds, same = summary[~summary["count"].astype(bool)], [], []  # same: what tells no trial from another
-    for metric in ranked(opened, opened.arms()):
+    for metric in ranked(opened, opened.variants()):
         mine = metrics[metrics["metric"] == metric]
         if len(mine) > 1 and mine.groupby("task")["mean"].nunique().max() <= 1:
             same.append(
@@ -142,7 +145,7 @@ def _size(facts: Mapping[str, Any]) -> str:
 
 
 def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
-    """A metric of every arm of a task, with its difference to the reference where there is one."""
+    """A metric of every variant of a task, with its difference to the reference where there is one."""
     reference = reference_of(pairs)
     heads = ["trial", "mean", "95 % interval"]
     heads += [f"better than {reference} by", "95 % interval", "p (Holm)"] if reference else ["median", "step"]
@@ -182,7 +185,7 @@ def _pairs(comparisons: Sequence[Comparison]) -> Html:
 
 
 def _counts(rows: pd.DataFrame) -> list[Html]:
-    """What each arm cost: the counts that it logged, which nobody tests."""
+    """What each variant cost: the counts that it logged, which nobody tests."""
     parts = []
     for task, mine in rows.groupby("task", sort=False):
         means = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)

@@ -2,8 +2,8 @@
 
     log = bandits.load("results/psld-20260101T000000Z")
     log.summary()                          # mean of each metric at its last step, with its 95 % interval
-    log.compare("psnr")                    # compare arms on the same replications, items and networks
-    log.best("psnr", by=["method"])        # for each method, the arm with the best mean
+    log.compare("psnr")                    # compare variants on the same replications, items and networks
+    log.best("psnr", by=["method"])        # for each method, the variant with the best mean
     log.to_pandas()                        # one row per (trial, replication, step, metric)
     log.tensors("psld", "reconstruction")  # {replication: array} that the run kept
 

@@ -73,10 +73,10 @@ def sequential_note(alpha: float, fewest: int) -> str:
 
 
 def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
-    """What a neural run says of the arm that its claim is about.
+    """What a neural run says of the variant that its claim is about.
 
     Args:
-        about: Label of the arm.
+        about: Label of the variant.
         other: Label of the one that it is compared with.
         metric: The metric.
         gain: The fields of `bandits.statistics.comparison.Gain`.

@@ -89,6 +89,6 @@ def test_the_help_shows_the_new_flag_alone_and_the_old_one_needs_a_value(bandits
 
 def test_a_flag_has_one_meaning(bandits):
     helps = {command: bandits(command, "--help").out for command in COMMANDS}
-    for flag, owner in {"--every": "run", "--log": "run", "--kind": "plot", "--delay": "run"}.items():
+    for flag, owner in {"--every": "run", "--log": "run", "--kind": "plot", "--delay": "run", "--by": "tune"}.items():
         assert [command for command, text in helps.items() if re.search(f"^ +{flag} ", text, re.MULTILINE)] == [owner]
     assert {kind for text in helps.values() for kind in re.findall(r"--against (\S+)", text)} == {"KIND.PARAM"}

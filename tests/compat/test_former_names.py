@@ -26,3 +26,9 @@ def test_a_kernel_can_use_a_former_name():
         return values[place(1)]
 
     assert second(np.array([3.0, 4.0])) == 4.0
+
+
+def test_a_function_takes_its_former_arguments():
+    from bandits.results.claims import by_task
+
+    assert by_task(arms=[]) == by_task([]) == []

@@ -1,4 +1,4 @@
-"""Dots and intervals: how much better than the reference each arm of a neural run is, by metric and task."""
+"""Dots and intervals: how much better than the reference each variant of a neural run is, by metric and task."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ...errors import NotLogged
 from ...results.grouping import grouped
 from ...results.trial_log import NeuralLog
-from ...results.trials.variants import Arm
+from ...results.trials.variants import Variant
 from ...statistics.comparison import Gain, gains_over, reference_of
 from ..style import line_style, plain_text, wrapped
 
@@ -18,20 +18,20 @@ if TYPE_CHECKING:
 
 __all__ = ["draw_gains"]
 
-_ROW, _LINE = 0.24, 0.11  # inches of an arm, and of each further line of its label
+_ROW, _LINE = 0.24, 0.11  # inches of a variant, and of each further line of its label
 _LETTERS = 44  # of a line of a label
 _LABELS, _PANEL = 2.6, 2.4  # inches beside each other
 _ACROSS = 4  # panels beside each other, at most
-_FAR = 6  # an arm this many times as far from the reference as half of them are stands at the edge
+_FAR = 6  # a variant this many times as far from the reference as half of them are stands at the edge
 
 Panel = tuple[str, str, dict[str, Gain]]  # a metric, the reference, and how much better others are
 
 
 def draw_gains(opened: NeuralLog) -> Figure:
-    """Paired difference of each arm to the reference of its task, with its 95 % interval; right of 0 is better.
+    """Paired difference of each variant to the reference of its task, with its 95 % interval; right of 0 is better.
 
     Of each task a panel for each metric of which it is known which way is better. Controls are grey squares; where an
-    arm lies far outside, an arrow at the edge says where. Hollow dots are not separated from the reference at 5 %,
+    variant lies far outside, an arrow at the edge says where. Hollow dots are not separated from the reference at 5 %,
     corrected by Holm.
 
     Raises:
@@ -41,7 +41,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
 
     tasks = _panels(opened)
     if not tasks:
-        raise NotLogged("there is no arm that others are compared with")
+        raise NotLogged("there is no variant that others are compared with")
     most = max(map(len, tasks.values()))
     across = math.ceil(most / math.ceil(most / _ACROSS))
     width = _LABELS + _PANEL * across
@@ -50,8 +50,11 @@ def draw_gains(opened: NeuralLog) -> Figure:
         for task, panels in tasks.items()
         for i in range(0, len(panels), across)
     ]
-    arms = {task: [arm for arm in opened.arms() if arm.task == task and _is_drawn(arm, tasks[task])] for task in tasks}
-    labels = {task: [wrapped(arm.label, _LETTERS) for arm in arms[task]] for task in tasks}
+    variants = {
+        task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
+        for task in tasks
+    }
+    labels = {task: [wrapped(variant.label, _LETTERS) for variant in variants[task]] for task in tasks}
     room = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}  # of every row
     heights = [room[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
     figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
@@ -61,11 +64,15 @@ def draw_gains(opened: NeuralLog) -> Figure:
             subfigure.suptitle(title, fontsize=9)
         axes = subfigure.subplots(1, across, sharey=True, squeeze=False)[0]
         for axis, (metric, reference, gains) in zip(axes, panels, strict=False):
-            rows = [(y, gains[arm.label], arm.first.control) for y, arm in enumerate(arms[task]) if arm.label in gains]
+            rows = [
+                (y, gains[variant.label], variant.first.control)
+                for y, variant in enumerate(variants[task])
+                if variant.label in gains
+            ]
             _draw(axis, rows)
             alone = len(_references(tasks[task])) == 1
             axis.set_xlabel(wrapped(metric if alone else f"{metric}, over {reference}", 30), fontsize=8)
-        axes[0].set(ylim=(len(arms[task]) - 0.4, -0.6), yticks=range(len(arms[task])))
+        axes[0].set(ylim=(len(variants[task]) - 0.4, -0.6), yticks=range(len(variants[task])))
         axes[0].set_yticklabels(labels[task], fontsize=7)
         for axis in axes[len(panels) :]:
             axis.set_axis_off()
@@ -82,8 +89,8 @@ def _title(task: str, panels: Sequence[Panel]) -> str:
     return plain_text(f"{task}: {title}" if task else title)
 
 
-def _is_drawn(arm: Arm, panels: Sequence[Panel]) -> bool:
-    return any(arm.label in gains for _, _, gains in panels)
+def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
+    return any(variant.label in gains for _, _, gains in panels)
 
 
 def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
@@ -121,7 +128,7 @@ def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
 
 
 def _limits(gains: Sequence[Gain]) -> tuple[float, float]:
-    """Range of the intervals and 0, with a margin; arms far outside do not stretch it."""
+    """Range of the intervals and 0, with a margin; variants far outside do not stretch it."""
     far = _FAR * sorted(abs(gain.mean) for gain in gains)[len(gains) // 2]
     gains = [gain for gain in gains if abs(gain.mean) <= far] or gains
     ends = [0.0, *(end for gain in gains for end in (gain.mean, gain.low, gain.high) if not math.isnan(end))]

@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from ...errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import by_task, representatives
-from ...results.trials.variants import Arm
+from ...results.trials.variants import Variant
 from ..style import wrapped
 
 if TYPE_CHECKING:
@@ -33,9 +33,9 @@ DASHES = {"solid": "-", "dashed": "--", "dotted": ":", "dash-dotted": "-."}
 def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = None) -> Figure:
     """What trials kept: a row for each task and replication, a column for each method.
 
-    What all arms of a task have alike, such as the measurement, has one column before the others; the truth stands
-    last. Of several arms of a method the best is drawn. (1, H, W) and (3, H, W) are images of values in [-1, 1]; others
-    are series, (L,) or (L, C).
+    What all variants of a task have alike, such as the measurement, has one column before the others; the truth stands
+    last. Of several variants of a method the best is drawn. (1, H, W) and (3, H, W) are images of values in [-1, 1];
+    others are series, (L,) or (L, C).
 
     Args:
         opened: Log of the run.
@@ -88,12 +88,14 @@ def _left_out(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str
 
 def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
     """By task, the columns of the grid: their names, and of each its tensors by replication."""
-    return {arms[0].task: _columns(opened, representatives(opened, arms)) for arms in by_task(opened.arms())}
+    return {
+        variants[0].task: _columns(opened, representatives(opened, variants)) for variants in by_task(opened.variants())
+    }
 
 
-def _columns(opened: NeuralLog, methods: Mapping[str, Arm]) -> dict[str, Kept]:
+def _columns(opened: NeuralLog, methods: Mapping[str, Variant]) -> dict[str, Kept]:
     """Tensors that all methods share, those of each, and the truth."""
-    kept = {method: opened.kept(arm.first) for method, arm in methods.items()}
+    kept = {method: opened.kept(variant.first) for method, variant in methods.items()}
     names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
     shared = {
         name: tensors for name in names if (tensors := _alike([own[name] for own in kept.values() if name in own]))

@@ -1,4 +1,4 @@
-"""Quality against work: of each task the most telling metric of every arm, against what it cost."""
+"""Quality against work: of each task the most telling metric of every variant, against what it cost."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ...errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import by_task, method_of
 from ...results.trials.summaries import deciding
-from ...results.trials.variants import Arm
+from ...results.trials.variants import Variant
 from ...text.numbers import count_text, number
 from ..style import line_style, marker, plain_text, wrapped
 
@@ -29,9 +29,9 @@ _RANGE = 20  # largest over smallest value from which an axis of quality is loga
 
 @dataclass(frozen=True)
 class Point:
-    """An arm in the figure: its method, what it cost, its quality with the 95 % interval, and which way is better."""
+    """A variant in the figure: its method, its cost, its quality with the 95 % interval, and which way is better."""
 
-    arm: Arm
+    variant: Variant
     method: str
     cost: float
     mean: float
@@ -41,10 +41,10 @@ class Point:
 
 
 def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
-    """Mean of the most telling metric of each arm, with its 95 % interval, against the first of its counts.
+    """Mean of the most telling metric of each variant, with its 95 % interval, against the first of its counts.
 
-    A panel for each task. A line joins the best arms of a method. Controls, and what needs no work, are grey lines.
-    Where trials count no work, arms stand side by side.
+    A panel for each task. A line joins the best variants of a method. Controls, and what needs no work, are grey lines.
+    Where trials count no work, variants stand side by side.
 
     Args:
         opened: Log of the run.
@@ -55,7 +55,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    panels = [panel for arms in by_task(opened.arms()) if (panel := _panel(opened, arms)) is not None]
+    panels = [panel for variants in by_task(opened.variants()) if (panel := _panel(opened, variants)) is not None]
     if not panels:
         raise NotLogged("no trial says whether more or less of a metric is better: there is no quality to draw")
     methods = list(dict.fromkeys(point.method for _, _, points in panels for point in points))
@@ -67,7 +67,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     for axis, (metric, cost, points) in zip(axes, panels, strict=False):
         costs = _draw(axis, points, methods)
         better = points[0].better
-        axis.set_title(wrapped(points[0].arm.task, 60 if columns <= 2 else 40), fontsize=8)
+        axis.set_title(wrapped(points[0].variant.task, 60 if columns <= 2 else 40), fontsize=8)
         axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
         axis.set_xlabel(plain_text(f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost), fontsize=8)
     for axis in axes[len(panels) :]:
@@ -78,18 +78,18 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     return figure
 
 
-def _panel(opened: NeuralLog, arms: Sequence[Arm]) -> tuple[str, str, list[Point]] | None:
-    """The metric of a task, the count on the other axis, and the arms; None where no metric is judged."""
-    if (judged := deciding(opened, arms)) is None:
+def _panel(opened: NeuralLog, variants: Sequence[Variant]) -> tuple[str, str, list[Point]] | None:
+    """The metric of a task, the count on the other axis, and the variants; None where no metric is judged."""
+    if (judged := deciding(opened, variants)) is None:
         return None
     metric, better = judged
-    cost, points = next((arm.first.counts[0] for arm in arms if arm.first.counts), ""), []
-    for arm in arms:
-        logged = opened.metrics(arm.first)
+    cost, points = next((variant.first.counts[0] for variant in variants if variant.first.counts), ""), []
+    for variant in variants:
+        logged = opened.metrics(variant.first)
         if metric in logged:
-            row = opened.arm_values(arm, metric).summary(0.95, "t")
-            work = float(opened.arm_values(arm, cost).values.mean()) if cost in logged else 0.0
-            points.append(Point(arm, method_of(arm), work, row["mean"], row["low"], row["high"], better))
+            row = opened.variant_values(variant, metric).summary(0.95, "t")
+            work = float(opened.variant_values(variant, cost).values.mean()) if cost in logged else 0.0
+            points.append(Point(variant, method_of(variant), work, row["mean"], row["low"], row["high"], better))
     return metric, cost, points
 
 
@@ -100,7 +100,9 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
     """
     worked = any(point.cost for point in points)
     nothing = _ROUNDING * max(abs(point.mean) for point in points)
-    contenders = [p for p in points if not p.arm.first.control and (p.cost or not worked) and abs(p.mean) >= nothing]
+    contenders = [
+        p for p in points if not p.variant.first.control and (p.cost or not worked) and abs(p.mean) >= nothing
+    ]
     contenders = contenders or list(points)
     levels = [point for point in points if point not in contenders]
     costs = sorted({point.cost for point in contenders if point.cost})
@@ -129,7 +131,7 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
 def _draw_method(
     axis: Any, x: Sequence[float], points: Sequence[Point], style: dict[str, Any], *, joined: bool
 ) -> None:
-    """Arms of one method with their intervals; of those with equal cost the best is joined to the next, others fade."""
+    """Variants of one method with their intervals; at each cost the best is joined to the next, and others fade."""
     better = max if points[0].better == "larger" else min
     best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
     for at, point in zip(x, points, strict=True):

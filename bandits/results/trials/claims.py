@@ -13,7 +13,7 @@ from ...text.wording import count
 from ..grouping import grouped
 from .records import TrialRecords
 from .summaries import deciding
-from .variants import Arm, inside
+from .variants import Variant, inside
 
 __all__ = ["Outcome", "by_task", "in_one_sentence", "method_of", "outcomes_of", "representatives"]
 
@@ -23,12 +23,12 @@ _IN_NUMBERS = 6  # tasks whose differences do
 
 @dataclass(frozen=True)
 class Outcome:
-    """Two arms of a task, compared by its most telling metric.
+    """Two variants of a task, compared by its most telling metric.
 
     Attributes:
         task: What is asked; empty where there is one task.
         metric: The metric.
-        about: The arm that the claim is about, or the best one.
+        about: The variant that the claim is about, or the best one.
         other: What it is compared with: the reference, or the best of the others.
         gain: How much better ``about`` is.
         methods: What tells the two apart, in short.
@@ -49,27 +49,27 @@ class Outcome:
         return claim_line(*self.methods, self.metric, asdict(self.gain))
 
 
-def by_task(arms: Sequence[Arm]) -> list[list[Arm]]:
-    """Arms of the same task together, in order of declaration."""
-    return list(grouped(arms, lambda arm: arm.first.asked).values())
+def by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
+    """Variants of the same task together, in order of declaration."""
+    return list(grouped(variants, lambda variant: variant.first.asked).values())
 
 
-def representatives(log: TrialRecords, arms: Sequence[Arm]) -> dict[str, Arm]:
-    """Of the arms of a task the best of each method, by its name; every arm where none has the parameter ``method``."""
-    best: dict[str, Arm] = {}
-    for arm in best_first(log, arms):
-        best.setdefault(method_of(arm), arm)
-    return dict(sorted(best.items(), key=lambda item: arms.index(item[1])))
+def representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str, Variant]:
+    """The best variant of each method of a task, by its name; every variant where none has the parameter ``method``."""
+    best: dict[str, Variant] = {}
+    for variant in best_first(log, variants):
+        best.setdefault(method_of(variant), variant)
+    return dict(sorted(best.items(), key=lambda item: variants.index(item[1])))
 
 
-def method_of(arm: Arm) -> str:
-    """The parameter ``method`` of an arm, or its label where it has none."""
-    return str(arm.first.parameters.get("method") or arm.label)
+def method_of(variant: Variant) -> str:
+    """The parameter ``method`` of a variant, or its label where it has none."""
+    return str(variant.first.parameters.get("method") or variant.label)
 
 
-def _short_names(arm: Arm, other: Arm) -> tuple[str, str]:
-    """Titles, methods, names or parameters: the first that differ, without what two arms share."""
-    a, b = arm.first, other.first
+def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
+    """Titles, methods, names or parameters: the first that differ, without what two variants share."""
+    a, b = variant.first, other.first
     own = [
         inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
     ]
@@ -77,51 +77,55 @@ def _short_names(arm: Arm, other: Arm) -> tuple[str, str]:
     for first, second in () if a.titled or b.titled else (methods, (a.trial_name, b.trial_name), own):
         if first and second and first != second:
             return first, second
-    return arm.label, other.label
+    return variant.label, other.label
 
 
-def best_first(log: TrialRecords, arms: Sequence[Arm]) -> list[Arm]:
-    """Arms of a task by their mean of its most telling metric; as declared where nobody says which way is better."""
-    if (judged := deciding(log, arms)) is None:
-        return list(arms)
+def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
+    """Variants of a task by the mean of its most telling metric; as declared where nobody says which way is better."""
+    if (judged := deciding(log, variants)) is None:
+        return list(variants)
     metric, way = judged
 
-    def rank(arm: Arm) -> float:
-        mean = float(log.arm_values(arm, metric).values.mean()) if metric in log.metrics(arm.first) else math.nan
+    def rank(variant: Variant) -> float:
+        mean = (
+            float(log.variant_values(variant, metric).values.mean())
+            if metric in log.metrics(variant.first)
+            else math.nan
+        )
         return math.inf if math.isnan(mean) else -mean if way == "larger" else mean
 
-    return sorted(arms, key=rank)
+    return sorted(variants, key=rank)
 
 
 def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
-    """Of each task how the arm that the claim is about does against the reference.
+    """Of each task how the variant that the claim is about does against the reference.
 
-    Without a declared one it is the best arm that is no control, and without a reference the next best one. After a
-    search it is the arm that was found. Tasks of whose metrics nobody says which way is better have no outcome.
+    Without a declared one it is the best variant that is no control, and without a reference the next best one. After a
+    search it is the variant that was found. Tasks of whose metrics nobody says which way is better have no outcome.
 
     Args:
         log: What was logged.
         comparisons: Its comparisons: `bandits.results.trials.summaries.comparisons`.
     """
-    return [outcome for arms in by_task(log.arms()) if (outcome := _of_task(log, arms, comparisons))]
+    return [outcome for variants in by_task(log.variants()) if (outcome := _of_task(log, variants, comparisons))]
 
 
-def _of_task(log: TrialRecords, arms: Sequence[Arm], comparisons: Sequence[Comparison]) -> Outcome | None:
-    ordered = best_first(log, arms)
-    contenders = [arm for arm in ordered if not arm.first.control]
-    tuned = [arm for arm in ordered if any(facts.cell == log.search.get("best") for facts in arm.trials)]
-    claimed = [arm for arm in contenders if any(facts.claimed for facts in arm.trials)]
-    references = [arm for arm in arms if any(facts.reference for facts in arm.trials)]
-    about = next((arm for arm in tuned or claimed or contenders if arm not in references), None)
-    rivals = [arm for arm in references or contenders if arm is not about]
-    if (judged := deciding(log, arms)) is None or about is None or not rivals:
+def _of_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
+    ordered = best_first(log, variants)
+    contenders = [variant for variant in ordered if not variant.first.control]
+    tuned = [variant for variant in ordered if any(facts.cell == log.search.get("best") for facts in variant.trials)]
+    claimed = [variant for variant in contenders if any(facts.claimed for facts in variant.trials)]
+    references = [variant for variant in variants if any(facts.reference for facts in variant.trials)]
+    about = next((variant for variant in tuned or claimed or contenders if variant not in references), None)
+    rivals = [variant for variant in references or contenders if variant is not about]
+    if (judged := deciding(log, variants)) is None or about is None or not rivals:
         return None
-    other = min(rivals, key=lambda arm: method_of(arm) == method_of(about))  # another method first
+    other = min(rivals, key=lambda variant: method_of(variant) == method_of(about))  # another method first
     metric, task, labels = judged[0], about.task, {about.label, other.label}
     pair = [p for p in comparisons if (p.column, p.task) == (metric, task) and {p.agent, p.other} == labels]
     if (gain := gains_over(pair, other.label).get(about.label)) is None:
         return None
-    ahead = tuple(method_of(arm) for arm in ordered[: ordered.index(about)] if arm.first.control)
+    ahead = tuple(method_of(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
     return Outcome(task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
 
 

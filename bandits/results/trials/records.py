@@ -1,4 +1,4 @@
-"""What trials logged, as arrays: metrics of trials and of arms."""
+"""What trials logged, as arrays: metrics of trials and of variants."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 from ...errors import DamagedPart, NotLogged, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
 from ...store.run_folder import SCHEMA, RunFolder
-from .variants import Arm, TrialFacts, Values, arms_of
+from .variants import TrialFacts, Values, Variant, variants_of
 
 __all__ = ["TrialRecords"]
 
@@ -104,26 +104,34 @@ class TrialRecords:
         _, replications, values = self.values(facts, metric)
         return dict(zip(replications.tolist(), values.tolist(), strict=True))
 
-    def arms(self) -> list[Arm]:
-        """Trials that differ only in the seed of their networks, put together; a plain trial is an arm by itself."""
-        return arms_of(self.trials)
+    def variants(self) -> list[Variant]:
+        """Trials that differ only in the seed of their networks, put together; a plain trial is a variant by itself."""
+        return variants_of(self.trials)
 
-    def arm_values(self, arm: Arm, metric: str, at: int | None = None) -> Values:
-        """A metric of an arm at a step, by default its last; trials of it that have not logged it are left out.
+    def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
+        """A metric of a variant at a step, by default its last; trials of it that have not logged it are left out.
 
         Raises:
-            NotLogged: No trial of the arm has the metric, or not at that step.
+            NotLogged: No trial of the variant has the metric, or not at that step.
         """
-        having = [facts for facts in arm.trials if metric in self.metrics(facts)] or [arm.first]
+        having = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
         steps, numbers, of_trials = zip(*(self.values(facts, metric, at) for facts in having), strict=True)
         step, replications, values = max(steps), np.concatenate(numbers), np.concatenate(of_trials)
-        if not arm.first.crossed:
+        if not variant.first.crossed:
             return Values(step, replications, values)
-        items = replications % arm.first.items if arm.first.items else replications
-        if not (arm.first.pooled or arm.first.networks):
+        items = replications % variant.first.items if variant.first.items else replications
+        if not (variant.first.pooled or variant.first.networks):
             return Values(step, replications, values, items)
         known = sorted({facts.network for facts in self.trials})
         networks = np.repeat([known.index(facts.network) for facts in having], list(map(len, numbers)))
-        if arm.first.networks:
-            networks = networks * arm.first.networks + replications % arm.first.networks
+        if variant.first.networks:
+            networks = networks * variant.first.networks + replications % variant.first.networks
         return Values(step, replications, values, items, networks)
+
+    def arms(self) -> list[Variant]:
+        """Another name of `variants`."""
+        return self.variants()
+
+    def arm_values(self, arm: Variant, metric: str, at: int | None = None) -> Values:
+        """Another name of `variant_values`."""
+        return self.variant_values(arm, metric, at)

@@ -1,10 +1,9 @@
 """Trials of a neural run, and the variants of a method that they make up.
 
-A variant is all trials that differ only in the seed of their networks. Tables call it an *arm*, as clinical trials do,
-and `bandits tune` plays it as one.
+A variant is all trials that differ only in the seed of their networks.
 
 A trial's class says what its parameters are for (`bandits.neural.batch.Trial`): ``pooled`` ones only choose among
-networks, ``task`` ones say what is asked, and the rest is what an arm is. Arms of one task are compared.
+networks, ``task`` ones say what is asked, and the rest is what a variant is. Variants of one task are compared.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from ...statistics.crossed import crossed_mean
 from ...statistics.intervals import Method, mean_interval
 from ..grouping import grouped
 
-__all__ = ["LISTS", "READINGS", "Arm", "TrialFacts", "Values", "arms_of", "inside", "parameter", "references"]
+__all__ = ["LISTS", "READINGS", "TrialFacts", "Values", "Variant", "inside", "parameter", "references", "variants_of"]
 
 
 @dataclass(frozen=True)
@@ -86,7 +85,7 @@ class TrialFacts:
 
     @property
     def plain(self) -> bool:
-        """Whether its class says nothing of what its parameters are for: it is an arm by itself."""
+        """Whether its class says nothing of what its parameters are for: it is a variant by itself."""
         return not (self.crossed or self.task)
 
     @property
@@ -101,13 +100,13 @@ class TrialFacts:
 
     @property
     def own(self) -> dict[str, Any]:
-        """The parameters that make its arm."""
+        """The parameters that make its variant."""
         return {name: value for name, value in self.parameters.items() if name not in (*self.pooled, *self.task)}
 
 
 @dataclass(frozen=True)
 class Values:
-    """A metric of an arm at a step.
+    """A metric of a variant at a step.
 
     Attributes:
         step: When it was logged.
@@ -152,12 +151,12 @@ class Values:
 
 
 @dataclass(frozen=True)
-class Arm:
+class Variant:
     """Trials that differ in nothing but their networks.
 
     Attributes:
         trials: Its trials, one for each network.
-        label: What tells it from other arms; unique in a run.
+        label: What tells it from other variants; unique in a run.
         task: What is asked, where that differs in the run: "operator=box".
     """
 
@@ -176,15 +175,15 @@ class Arm:
         return float(np.mean([facts.seconds for facts in self.trials]))
 
 
-def arms_of(trials: Sequence[TrialFacts]) -> list[Arm]:
+def variants_of(trials: Sequence[TrialFacts]) -> list[Variant]:
     """Put trials together, in order of declaration."""
     groups = grouped(trials, lambda facts: _key(facts, trials))
     labels = _labels([group[0] for group in groups.values()])
-    return [Arm(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
+    return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
 
 def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
-    """Equal for trials of one arm; a trial that pools nothing is an arm, and so is one that is there twice."""
+    """Equal for trials of one variant; a trial that pools nothing is a variant, and so is one that is there twice."""
     if not facts.pooled:
         return (facts.run, facts.cell)
     earlier = sum(other.cell == facts.cell for other in trials[: trials.index(facts)])
@@ -192,7 +191,7 @@ def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
 
 
 def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
-    """Label and task of arms, each given by one of its trials: the parameters in which arms differ."""
+    """Label and task of variants, each given by one of its trials: the parameters in which variants differ."""
     labels = []
     by_name = grouped(heads, lambda facts: facts.trial_name)
     differing = {name: _differing(alike) for name, alike in by_name.items()}
@@ -200,9 +199,9 @@ def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     for facts in heads:
         vary = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
         of_task = inside({name: facts.parameters[name] for name in facts.task if name in vary})
-        of_arm = inside({name: value for name, value in facts.own.items() if name in vary})
+        of_variant = inside({name: value for name, value in facts.own.items() if name in vary})
         task = ", ".join(part for part in (facts.trial_name if several else "", of_task) if part)
-        label = facts.trial if facts.plain or facts.titled else of_arm or facts.trial_name
+        label = facts.trial if facts.plain or facts.titled else of_variant or facts.trial_name
         labels.append((label, task if facts.task else ""))
     if len(set(labels)) == len(labels):
         return labels
@@ -215,38 +214,38 @@ def _differing(alike: Sequence[TrialFacts]) -> set[str]:
     return {name for name in known if len({_text(facts.parameters.get(name)) for facts in alike}) > 1}
 
 
-def references(arms: Sequence[Arm], against: str | None) -> set[int]:
-    """Numbers of the arms that others are compared with, at most one for each task; none where every pair is.
+def references(variants: Sequence[Variant], against: str | None) -> set[int]:
+    """Numbers of the variants that others are compared with, at most one for each task; none where every pair is.
 
     Args:
-        arms: All arms.
-        against: A label, or a part of one that no other arm of the task has; "all" for every pair; None leaves it to
-            what the experiment declares.
+        variants: All variants.
+        against: A label, or a part of one that no other variant of the task has; "all" for every pair; None leaves it
+            to what the experiment declares.
 
     Raises:
-        BadParameter: A task has no such arm, or several.
+        BadParameter: A task has no such variant, or several.
     """
     if against == "all":
         return set()
     if against is None:
-        return {i for i, arm in enumerate(arms) if any(facts.reference for facts in arm.trials)}
+        return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
     chosen = set()
-    for mine in grouped(range(len(arms)), lambda i: arms[i].first.asked).values():
-        named = [i for i in mine if arms[i].label == against] or [i for i in mine if against in arms[i].label]
+    for mine in grouped(range(len(variants)), lambda i: variants[i].first.asked).values():
+        named = [i for i in mine if variants[i].label == against] or [i for i in mine if against in variants[i].label]
         if len(named) != 1:
-            known = [arms[i].label for i in mine]
-            where = f" where {arms[mine[0]].task}" if arms[mine[0]].task else ""
+            known = [variants[i].label for i in mine]
+            where = f" where {variants[mine[0]].task}" if variants[mine[0]].task else ""
             raise BadParameter(
-                f"{len(named)} arms are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
+                f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
             )
         chosen.add(named[0])
     return chosen
 
 
-def parameter(arm: Arm) -> dict[str, Any]:
-    """Parameters of an arm by name; those of a mapping stand for themselves."""
+def parameter(variant: Variant) -> dict[str, Any]:
+    """Parameters of a variant by name; those of a mapping stand for themselves."""
     flat: dict[str, Any] = {}
-    for name, value in arm.first.parameters.items():
+    for name, value in variant.first.parameters.items():
         flat |= value if isinstance(value, Mapping) else {name: value}
     return flat
 

@@ -93,7 +93,7 @@ def study(shared):
 
 def test_networks_are_pooled_and_items_are_what_was_sampled(study):
     log = load(study)
-    assert (len(log.trials), len(log.arms())) == (24, 8)
+    assert (len(log.trials), len(log.variants())) == (24, 8)
     table = log.summary()
     assert set(table["trial"]) == {"none", "thin", "thick", "thick, weight=0.5"}
     assert set(table["task"]) == {"operator=near", "operator=far"}
@@ -143,9 +143,9 @@ def test_the_best_of_several_arms_is_the_one_with_the_best_mean(bandits, study):
     shown = bandits("show", study, "--best", "sharpness", "--by", "method").out
     assert "thick, weight=0.5" in shown
     assert "the best of 2" in shown
-    assert bandits("show", study, "--best", "sharpness", "--by", "methd").err.count("Did you mean 'method'") == 1
+    assert bandits("show", study, "--best", "sharpness", "--for-each", "methd").err.count("Did you mean 'method'") == 1
     assert "more or less calls" in bandits("show", study, "--best", "calls").err
-    assert "--by works only with --best" in bandits("show", study, "--by", "method").err
+    assert "--for-each works only with --best" in bandits("show", study, "--by", "method").err
     assert "--column does not work with --best" in bandits("show", study, "--best", "score", "--column", "score").err
 
 
