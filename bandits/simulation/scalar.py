@@ -106,14 +106,14 @@ class ScalarAgent:
         self._state = np.zeros((streams.size, self.rows, problem.n_arms))
         self._compile()
         try:
-            self._loops.init(self._state, self._p)
+            self._loops["init"].for_all(self._state, self._p)
         except Exception:  # played again without the compiler, the error names the author's line
             self._run_plainly("init", lambda b: (self._p,))
             raise
 
     def _compile(self) -> None:
         self._p = _parameter_type(tuple(self._parameters))(*self._parameters.values())
-        self._loops = _compose(**self._functions, made_of=_made_of(*self._functions.values()))
+        self._loops = {name: _loop(name, function, _made_of(function)) for name, function in self._functions.items()}
         self._returns_arms = False
 
     def __getstate__(self) -> dict[str, Any]:
@@ -146,7 +146,7 @@ class ScalarAgent:
         try:
             if not self._returns_arms:
                 self._check_returned(t)
-            self._loops.act(self._state, t, self._p, self._key, self._action)
+            self._loops["act"].for_all(self._state, t, self._p, self._key, self._action)
         except Exception:  # as in __init__
             self._run_plainly("act", lambda b: (t, self._p, Draw(self._key, b, t)))
             raise
@@ -155,7 +155,7 @@ class ScalarAgent:
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round."""
         try:
-            self._loops.update(self._state, t, action, feedback.reward, self._p)
+            self._loops["update"].for_all(self._state, t, action, feedback.reward, self._p)
         except Exception:  # as in __init__
             self._run_plainly("update", lambda b: (t, int(action[b]), feedback.reward[b], self._p))
             raise
@@ -170,7 +170,7 @@ class ScalarAgent:
         """Refuse an ``act`` that is compiled to return anything but whole numbers: as an arm, 1.9 would be 1."""
         from numba import typeof, types
 
-        act = self._loops.act_once
+        act = self._loops["act"].for_one
         arguments = tuple(typeof(value) for value in (self._state[0], t, self._p, Draw(self._key, 0, t)))
         act.compile(arguments)
         returned = act.overloads[arguments].signature.return_type
@@ -190,50 +190,45 @@ class ScalarAgent:
                 self._functions[name](self._state[b], *arguments(b))
 
 
-class _Loops(NamedTuple):
-    """Loops over lanes around the three functions, and ``act`` for one lane."""
+class _Loop(NamedTuple):
+    """One of the three functions, compiled for one lane and for all of a batch."""
 
-    init: Any
-    act: Any
-    update: Any
-    act_once: Any
+    for_one: Any
+    for_all: Any
 
 
-def _made_of(*functions: Any) -> tuple[str, ...]:
-    """Hashes of functions and of all that they use, such as constants of a notebook, whose values are compiled in."""
+def _made_of(function: Any) -> str:
+    """Hash of a function and of all that it uses, such as constants of a notebook, whose values are compiled in."""
     from ..numerics.kernel_cache import fingerprint
 
     with suppress(Exception):  # the compiler says what it cannot use
-        return tuple(map(fingerprint, functions))
-    return ()
+        return fingerprint(function)
+    return ""
 
 
 @cache
-def _compose(init: Any, act: Any, update: Any, made_of: tuple[str, ...]) -> _Loops:
-    """Compile the loops, once per process (about two seconds), and again if they are ``made_of`` something else.
+def _loop(name: str, function: Any, made_of: str) -> _Loop:
+    """Compile a function, once per process (up to a second), and again if it is ``made_of`` something else.
 
     Not cached on disk: numba would not notice that a captured function has changed. Indices are checked. That is free
     for ``act`` as a function of its own and for ``update`` as a part of its loop; the other way round it costs 4 ns.
     """
     from numba import njit
 
-    init = njit(error_model="numpy", boundscheck=True)(init)
-    act = njit(error_model="numpy", boundscheck=True)(act)
-    update = njit(error_model="numpy", inline="always")(update)
+    inlined = name == "update"
+    own = njit(error_model="numpy", boundscheck=True, inline="always" if inlined else "never")(function)
 
-    @njit(error_model="numpy")
-    def init_all(state: Any, p: Any) -> None:
+    def init(state: Any, p: Any) -> None:
         for b in range(state.shape[0]):
-            init(state[b], p)
+            own(state[b], p)
 
-    @njit(error_model="numpy")
-    def act_all(state: Any, t: Any, p: Any, key: Any, action: Any) -> None:
+    def act(state: Any, t: Any, p: Any, key: Any, action: Any) -> None:
         for b in range(state.shape[0]):
-            action[b] = act(state[b], t, p, Draw(key, b, t))
+            action[b] = own(state[b], t, p, Draw(key, b, t))
 
-    @njit(error_model="numpy", boundscheck=True)
-    def update_all(state: Any, t: Any, action: Any, reward: Any, p: Any) -> None:
+    def update(state: Any, t: Any, action: Any, reward: Any, p: Any) -> None:
         for b in range(state.shape[0]):
-            update(state[b], t, action[b], reward[b], p)
+            own(state[b], t, action[b], reward[b], p)
 
-    return _Loops(init_all, act_all, update_all, act)
+    loops: dict[str, Any] = {"init": init, "act": act, "update": update}
+    return _Loop(own, njit(error_model="numpy", boundscheck=inlined or None)(loops[name]))
