@@ -134,6 +134,16 @@ def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
     return turns, complete
 
 
+@kernel
+def take_turn(plays: IntArray, turn: IntArray) -> IntArray:
+    """The columns of (n, m) that a turn (B,) names, and for -1 the first; ``np.take`` needs three times as long."""
+    taken = np.empty((len(plays), turn.size), dtype=np.int64)
+    for j in range(len(plays)):
+        for b in range(turn.size):
+            taken[j, b] = plays[j, unsigned(max(turn[b], 0))]
+    return taken
+
+
 class OneByOne:
     """Rewards that arrive each in its own time.
 
@@ -156,7 +166,7 @@ class OneByOne:
         if notes:
             values = np.concatenate([values, *map(_bits, notes)])
         if len(self._notes) < len(notes):
-            ends = np.cumsum([1, *(note.size // reward.size for note in notes)]).tolist()
+            ends = np.cumsum([3, *(note.size // reward.size for note in notes)]).tolist()
             rows = [slice(*both) for both in pairwise(ends)]
             self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
         first = 0
@@ -170,15 +180,14 @@ class OneByOne:
             return
         plays = np.empty((way.lines.shape[2], n), dtype=np.int64)
         receive(way.lines, way.after, int(way.sheet[t]), plays)
-        lanes, action, values = plays[0], plays[1], plays[2:]
         if not self._in_turns:
-            yield Parcel(action, values[0].view(np.float64), lanes=lanes)
+            yield Parcel(plays[1], plays[2].view(np.float64), lanes=plays[0])
             return
-        turns, complete = turns_of(lanes, self._stream.size)
+        turns, complete = turns_of(plays[0], self._stream.size)
         for number, turn in enumerate(turns):
-            own = values.take(turn, axis=1)  # -1 takes the last play, which is as good as any
+            own = take_turn(plays, turn)
             notes = [_value(own[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
-            yield Parcel(action.take(turn), own[0].view(np.float64), notes, None if number < complete else turn >= 0)
+            yield Parcel(own[1], own[2].view(np.float64), notes, None if number < complete else turn >= 0)
 
     def _add_sheets(self, width: int) -> None:
         """Make room for twice as many plays."""
