@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from .contexts import Context
 
 _RATES = {"softmax": 0.05, "linear": 0.05, "gpt2": 2e-3}  # steps of Adam of what is learnt over contexts
-_METHODS = (*_RATES, "least_squares", "cross_validated")
+METHODS = (*_RATES, "least_squares", "cross_validated")
 _SLOPES = {"linear": 1.0, "cosine": 3.0}
 _ASKED = 500  # new contexts to judge by
 
@@ -57,7 +57,7 @@ class AttentionRegression:
         contexts: int = 64,
         steps: int = 1500,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.choice("data", data, (*_SLOPES, "diabetes"))
         checks.whole("examples", examples, 2, 299, "299 patients are known beside the one who is asked about")
         checks.whole("d", d, 3, 100)

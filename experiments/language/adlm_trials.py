@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from .texts import Texts
 
-_METHODS = ("adlm", "two_stage", "mdlm", "autoregressive")
+METHODS = ("adlm", "two_stage", "mdlm", "autoregressive")
 _ANCHORS = ("rare", "deciding", "common", "all")
 _DATA = ("rare_word", "manual")
 _JUDGED_BY = 480  # texts
@@ -89,7 +89,7 @@ class LanguageModel:
         model: str = "",
         weights: str = "",
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.probability("gamma", gamma)
         checks.yes_or_no("released", released)
         checks.choice("anchors", anchors, _ANCHORS)

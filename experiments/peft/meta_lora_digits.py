@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from .digit_tasks import TaskSet
 
-_METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
+METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
 _MOST_SHOTS = {  # how many samples of a new task there are to learn from, and why
     "conflicting": (1200, "there are 1200 images to learn from"),
     "pairs": (200, "of the 354 images of an 8 or a 9 some 236 are to learn from, which ones is drawn"),
@@ -60,7 +60,7 @@ class MetaLoraDigits:
         outer: int = 100,
         steps: int = 200,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.choice("suite", suite, ("conflicting", "pairs"))
         checks.rank(rank, 64, 2)
         checks.whole("tasks", tasks, 1, 252, "there are 252 ways to choose five of ten classes")

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from .linear_tasks import Statistics
 
-_METHODS = ("lora_ml", "standard_retraining", "least_squares")
+METHODS = ("lora_ml", "standard_retraining", "least_squares")
 
 
 @register_trial("meta_lora_linear", source="Meta-Learning Adaptable Foundation Models, linear study; released code")
@@ -59,7 +59,7 @@ class MetaLoraLinear:
         restarts: int = 1,
         steps: int = 3000,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.at_least("d", d, 1)
         checks.at_least("tasks", tasks, 1, "retraining needs a task")
         checks.rank(k, d, d, field="k")

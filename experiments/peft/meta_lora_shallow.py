@@ -11,7 +11,7 @@ from bandits.neural import checks
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
 
-_METHODS = ("lora_ml", "standard_retraining", "random_base")
+METHODS = ("lora_ml", "standard_retraining", "random_base")
 
 
 @register_trial("meta_lora_shallow", source="Meta-Learning Adaptable Foundation Models, shallow study; released code")
@@ -48,7 +48,7 @@ class MetaLoraShallow:
         epochs: int = 40_000,
         steps: int = 15_000,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.at_least("d", d, 1)
         checks.rank(k, d, d, field="k")
         counts = {"tasks": tasks, "samples": samples, "new_samples": new_samples, "epochs": epochs, "steps": steps}

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from bandits.neural.batch import Batch
 
-_METHODS = ("infonce", "untrained", "pixels", "pca")
+METHODS = ("infonce", "untrained", "pixels", "pca")
 
 
 @register_trial("infonce_images", source="after Parulekar et al. (2023); this project's own check on real images")
@@ -54,7 +54,7 @@ class InfoNCEImages:
         beta: float = 5.0,
         steps: int = 1200,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.choice("data", data, ("digits", "mnist"))
         checks.not_negative("strength", strength, 3)
         checks.whole("size", size, 1, 64, "the smallest images have 64 pixels")

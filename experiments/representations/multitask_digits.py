@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from .multitask_relu import Draw
 
-_METHODS = ("multitask", "single_task", "random", "pixels")
+METHODS = ("multitask", "single_task", "random", "pixels")
 _OLD_IMAGES = 2500  # of MNIST's 5000; the others are for the new task
 
 
@@ -55,7 +55,7 @@ class MultitaskDigits:
         samples: int = 500,
         neurons: int = 200,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.whole("labelled", labelled, 2, 400, "the others are for the test")
         checks.whole("unseen", unseen, 0, 8, "old tasks tell at least two digits apart")
         if unseen == 1:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from .multitask_relu import Draw
 
-_METHODS = ("multitask", "single_task", "random", "oracle")
+METHODS = ("multitask", "single_task", "random", "oracle")
 _ASKED = 2000  # new inputs to judge by
 _SHOWN = 0.05  # of the features' extent along the best direction: from there on they show another, and no noise
 
@@ -55,7 +55,7 @@ class MultitaskDirections:
         neurons: int = 200,
         labelled: int = 200,
     ) -> None:
-        checks.choice("method", method, _METHODS)
+        checks.choice("method", method, METHODS)
         checks.at_least("dimension", dimension, 4, "three directions matter, others do not")
         for field, count in {"tasks": tasks, "samples": samples, "labelled": labelled}.items():
             checks.at_least(field, count, 1)

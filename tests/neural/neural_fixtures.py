@@ -92,6 +92,23 @@ def nothing_runs_apart():
         yield
 
 
+@pytest.fixture(scope="module")
+def no_workers():
+    """Small runs play trials of plug-ins in this process, as they play the package's; test_jobs.py has workers."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bandits.neural.trial_job.TrialJob.built_in", True)
+        yield
+
+
+def forked(code):
+    """Start a process that runs some code. It begins as a worker does: with torch, and nothing of this process."""
+    return processes.start_process(_execute, code)[0]
+
+
+def _execute(connection, code):
+    exec(code, {})
+
+
 @contextmanager
 def no_models_but_in(folder):
     """Trained weights lie in that folder, and this process neither has models from before nor keeps any afterwards."""

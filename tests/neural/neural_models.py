@@ -5,7 +5,7 @@ from __future__ import annotations
 import torch
 
 from bandits import trial
-from bandits.experiments.diffusion.constrained_series import _METHODS as ON_SERIES
+from bandits.experiments.diffusion.constrained_series import METHOD_NAMES as ON_SERIES
 from bandits.experiments.diffusion.inverse.operators import Matrix
 from bandits.experiments.diffusion.models.analytic import GaussianEps, GMMEps, LinearCodec
 from bandits.experiments.diffusion.models.sampler import Diffusion, play

@@ -1,6 +1,6 @@
 """What worker processes in tests are forked with: libraries that most of them would import for four seconds."""
 
-import sklearn.datasets  # noqa: F401 - for the digits
+import sklearn.datasets  # noqa: F401 - for the data sets that come with it
 import torch._dynamo  # for the first optimiser
 
 import bandits.runs  # by every file with an agent or a trial

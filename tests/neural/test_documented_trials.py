@@ -13,7 +13,7 @@ PAGE = snippets.ROOT / "docs/neural.md"
 
 
 @pytest.fixture
-def ran(tmp_path):
+def ran(tmp_path, no_workers):
     """Save a file of a page, and run a trial that it defines."""
 
     def run(file: str, *trials, replications: int, page=PAGE):
@@ -21,7 +21,7 @@ def ran(tmp_path):
         (tmp_path / file).write_text(text)
         load_plugin(tmp_path / file)
         shown = NeuralExperiment(name="shown", trials=trials, replications=replications)
-        start(shown, tmp_path / "run", Settings(backend="serial"))  # this process has the libraries
+        start(shown, tmp_path / "run", Settings(backend="serial"))
         return load(tmp_path / "run")
 
     return run

@@ -24,7 +24,7 @@ from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings
 from bandits.store.parts import encode, facts_of
 
-pytestmark = pytest.mark.usefixtures("own_cache")
+pytestmark = pytest.mark.usefixtures("own_cache", "no_workers")
 
 
 def digest_of_tensors(tensors):

@@ -13,7 +13,7 @@ from neural_models import restore_plainly
 from bandits import trial
 from bandits.experiments.attention import attention_regression
 from bandits.experiments.diffusion import reference_images
-from bandits.experiments.diffusion.constrained_series import _METHODS as ON_SERIES
+from bandits.experiments.diffusion.constrained_series import METHOD_NAMES as ON_SERIES
 from bandits.experiments.diffusion.models.networks import EpsMLP
 from bandits.experiments.diffusion.models.recipes import RECIPES
 from bandits.experiments.diffusion.restoration_trials import OPERATORS, RestoreMixture
@@ -53,7 +53,7 @@ TRIALS = {
     "gaussian_ddim": [{"steps": 2, "samples": 4, "eta": 0.5}],
     "attention_regression": [
         {"method": method, "data": "linear" if method == "linear" else "diabetes", "examples": 5, "steps": 1}
-        for method in attention_regression._METHODS
+        for method in attention_regression.METHODS
     ],
     "attention_window": [{"steps": 2}],
     "anchored_tables": [{"texts": 5}],
@@ -65,14 +65,14 @@ TRIALS = {
     "style_mnist": [{"method": "proximal", **DIGITS}],
     "reference_mnist": [{"method": method, **DIGITS} for method in reference_images.METHODS],
     "infonce_images": [
-        {"method": method, "data": "digits", "pairs": 4, "steps": 1} for method in infonce_images._METHODS
+        {"method": method, "data": "digits", "pairs": 4, "steps": 1} for method in infonce_images.METHODS
     ],
     "infonce_quadrants": [{"frequency": frequency, "widths": [3], "steps": 1} for frequency in (0.0, 1.0)],
     "multitask_digits": [
-        {"method": method, "tasks": 2, "samples": 5, "unseen": 3} for method in multitask_digits._METHODS
+        {"method": method, "tasks": 2, "samples": 5, "unseen": 3} for method in multitask_digits.METHODS
     ],
     "multitask_directions": [
-        {"method": method, "tasks": 2, "dimension": 4, "samples": 3} for method in multitask_directions._METHODS
+        {"method": method, "tasks": 2, "dimension": 4, "samples": 3} for method in multitask_directions.METHODS
     ],
     "unlearning_linear": [{"method": method, "training": 2, "steps": 2} for method in REGRESSION],
     "unlearning_poison": [
@@ -87,11 +87,11 @@ TRIALS = {
     },
     "meta_lora_digits": [
         {"method": method, "suite": suite, "tasks": 2, "shots": [3], "epochs": 2, "outer": 1, "steps": 2}
-        for method in meta_lora_digits._METHODS
+        for method in meta_lora_digits.METHODS
         for suite in ("conflicting", "pairs")
     ],
-    "meta_lora_linear": [{"method": method, "outer": 3, **LINEAR} for method in meta_lora_linear._METHODS],
-    "meta_lora_shallow": [{"method": method, "epochs": 3, **LINEAR} for method in meta_lora_shallow._METHODS],
+    "meta_lora_linear": [{"method": method, "outer": 3, **LINEAR} for method in meta_lora_linear.METHODS],
+    "meta_lora_shallow": [{"method": method, "epochs": 3, **LINEAR} for method in meta_lora_shallow.METHODS],
 }
 
 

@@ -24,6 +24,8 @@ from bandits.statistics.crossed import crossed_mean
 from bandits.store.parts import encode
 from bandits.text.numbers import interval_note
 
+pytestmark = pytest.mark.usefixtures("no_workers")
+
 STUDY = '''
 from bandits import NeuralExperiment, register_experiment, register_trial, trial
 

@@ -7,6 +7,7 @@ for a number, or brings it a tensor of the CPU, fails.
 from __future__ import annotations
 
 import copy
+import weakref
 from dataclasses import replace
 from functools import partial
 from itertools import product
@@ -221,9 +222,11 @@ def test_a_step_that_fails_for_a_fault_before_it_does_not_hide_the_fault(monkeyp
 
 
 def test_no_more_states_are_held_than_lie_between_two_looks():
-    watch, held = faults.Watch(100, every=5), []
+    watch, states, held = faults.Watch(100, every=5), [], []
     for number in range(12):
         state = torch.ones(2, 3)
+        states.append(weakref.ref(state))
         watch.note(number, 99 - number, {"the state": state}, before=state)
-        held.append(len(watch._unseen))
+        del state
+        held.append(sum(state() is not None for state in states))
     assert held == [1, 2, 3, 4, 0, 1, 2, 3, 4, 0, 1, 2]

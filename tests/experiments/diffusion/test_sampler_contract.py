@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 import torch
+from neural_fixtures import forked
 from neural_models import F64, SD, S, mixture_eps, noise, tensor
 
 from bandits.errors import BadParameter
@@ -195,4 +193,6 @@ def test_samplers_import_no_library_of_models():
         f"bandits.experiments.diffusion.inverse.{name}" for name in ("psld", "stsl", "ddrm", "mcg", "gml_dps", "dps")
     )
     code = f"import sys, {names}; sys.exit('diffusers' in sys.modules or 'transformers' in sys.modules)"
-    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+    process = forked(code)
+    process.join()
+    assert process.exitcode == 0
