@@ -47,7 +47,7 @@ class Arrivals:
 
     def __post_init__(self) -> None:
         """Check what was given."""
-        delays = np.atleast_1d(self.mean if isinstance(self.delay, str) else np.asarray(self.delay, dtype=np.float64))
+        delays = np.array([self.mean]) if self._listed is None else self._listed
         if delays.ndim != 1 or not delays.size or not (delays >= 0).all():
             raise BadParameter(f"delay must be at least 0 rounds, got {self.delay}")
         if self.batch_every < 1:
@@ -72,6 +72,11 @@ class Arrivals:
         return {**given, "delay": [math.inf if cell is None else cell for row in read_numbers(delay) for cell in row]}
 
     @cached_property
+    def _listed(self) -> FloatArray | None:
+        """The delays to draw from, (n,); None for exponential ones."""
+        return None if isinstance(self.delay, str) else np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
+
+    @cached_property
     def mean(self) -> float:
         """Mean of an exponential delay."""
         law, _, mean = str(self.delay).partition(":")
@@ -88,7 +93,7 @@ class Arrivals:
     @property
     def together(self) -> bool:
         """Whether all rewards of a round that arrive do so in the same round."""
-        return not isinstance(self.delay, str) and np.size(self.delay) == 1 and self.window is None
+        return self._listed is not None and self._listed.size == 1 and self.window is None
 
     @property
     def several_at_once(self) -> bool:
@@ -98,12 +103,12 @@ class Arrivals:
     @property
     def constant(self) -> int:
         """The delay, where it is one number."""
-        return int(min(np.min(np.asarray(self.delay, dtype=np.float64)), NEVER / 2))
+        return int(min(self.shortest, NEVER / 2))
 
     @property
     def shortest(self) -> float:
         """Fewest rounds that any reward takes."""
-        return 0.0 if isinstance(self.delay, str) else float(np.min(self.delay))
+        return 0.0 if self._listed is None else float(self._listed.min())
 
     @property
     def soonest(self) -> float:
@@ -113,17 +118,15 @@ class Arrivals:
     @property
     def usual(self) -> float:
         """Rounds within which nearly all rewards arrive, to choose sizes by."""
-        delays = 4.0 * self.mean if isinstance(self.delay, str) else np.asarray(self.delay, dtype=np.float64)
-        most = float(np.max(np.where(np.isfinite(delays), delays, 0.0)))
-        return max(most, self.window or 0) + self.batch_every
+        most = 4.0 * self.mean if self._listed is None else self._listed[np.isfinite(self._listed)].max(initial=0.0)
+        return max(float(most), self.window or 0) + self.batch_every
 
     @property
     def share_seen(self) -> float | None:
         """Share of the plays whose rewards agents ever learn; None for none, or where that depends on the reward."""
         never, latest = 0.0, math.inf
-        if not isinstance(self.delay, str):
-            delays = np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
-            never, latest = float(np.isinf(delays).mean()), float(delays.max())
+        if self._listed is not None:
+            never, latest = float(np.isinf(self._listed).mean()), float(self._listed.max())
         if self.window is not None and latest > self.window:
             return None
         return (1.0 - self.missing) * (1.0 - never) or None
@@ -149,9 +152,8 @@ class Arrivals:
 
     def _drawn(self, t: int, stream: Any) -> FloatArray:
         """Delays before anything else, (B,)."""
-        if isinstance(self.delay, str):
+        if self._listed is None:
             return np.asarray(self.mean * stream.exponential(t))
-        delays = np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
-        if delays.size == 1:
-            return np.full(stream.size, delays[0])
-        return np.asarray(delays[stream.integers(t, delays.size)])
+        if self._listed.size == 1:
+            return np.full(stream.size, self._listed[0])
+        return np.asarray(self._listed[stream.integers(t, self._listed.size)])
