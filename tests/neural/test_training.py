@@ -17,13 +17,15 @@ from bandits.errors import BadParameter, PlayError, UnknownName, UsageError
 from bandits.experiments.diffusion.models import codec_recipes, codecs, networks, recipes
 from bandits.experiments.diffusion.models.data import load_digits
 from bandits.experiments.diffusion.models.recipe_settings import SETTINGS
+from bandits.neural.batch import Batch
 from bandits.neural.errors import NumericalError, WeightsNotFound
 from bandits.neural.experiment import Training, TrainingCell
 from bandits.neural.training import loop
-from bandits.neural.training.declared import changed
+from bandits.neural.training.declared import Declared, changed
 from bandits.neural.training.recipe import Draws, held_out_gate
 from bandits.neural.training.trained import code_of, is_trained, kept_tensor, obtain, trained
 from bandits.neural.training.training_job import TrainingJob
+from bandits.registry import register_recipe
 
 SMALL = {"steps": 12, "width": 32}
 
@@ -245,6 +247,13 @@ def test_one_recipe_learns_from_several_data_tokens_among_them():
     assert first.model.weight.argmax(1)[:2].tolist() == [1, 0]
     assert second.model.weight.argmax(1)[[0, 2]].tolist() == [2, 0]
     assert first.key != second.key
+
+
+def test_a_trial_can_ask_for_a_model_with_a_list_among_its_settings():
+    register_recipe("bigrams", Declared(Bigrams().settings, Bigrams))
+    batch = Batch(0, [0], torch.device("cpu"))
+    first, again, other = (batch.trained("bigrams", text=list(text), steps=1) for text in ("abab", "abab", "acac"))
+    assert first is again and first is not other
 
 
 def test_what_was_learnt_by_heart_fails_on_held_out_data():
