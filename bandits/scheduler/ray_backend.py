@@ -262,7 +262,8 @@ def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result
     if "No module named 'bandits" in reason:
         where = re.search(r"ip=([^),]+)", lines[0])
         return BackendLost(f"{where[1] if where else 'a machine'} lacks this version of bandits: install it there")
-    if task.limit is not None and time.monotonic() - since >= task.limit:
+    overdue = task.limit is not None and time.monotonic() - since >= task.limit  # or it has waited for a core so long
+    if overdue and isinstance(error, ray.exceptions.WorkerCrashedError):
         reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
         died = False  # another try would take as long
     return Result(task, None, cause=reason if died else f"{task.what}: {reason}", details=str(error), died=died)

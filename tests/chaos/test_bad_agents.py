@@ -112,7 +112,8 @@ def test_a_bad_agent_costs_its_own_cells_only(bandits, plugin, tries, tally):
         assert len(failures) == len(rounds) * len(CAUSES)
         for failure in failures:
             name = failure["label"].partition("(")[0]
-            assert backend == "ray" or re.search(CAUSES[name], failure["cause"])
+            on_ray = {"loops": "--task-timeout", "eats_memory": ""}.get(name, "3 times")
+            assert re.search(on_ray if backend == "ray" else CAUSES[name], failure["cause"])
             tally(f"agent {name}, {backend}", survived=True)
         complete = {row["agent"]: row["replications"] for row in bandits("show", backend, "--json").json}
         assert {name for name, count in complete.items() if count} == {f"is_fine(at={at})" for at in rounds}

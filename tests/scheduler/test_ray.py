@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import socket
+import time
 from multiprocessing import Pipe
 from types import SimpleNamespace
 
@@ -16,12 +17,13 @@ from bandits.scheduler import ray_backend
 from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.scheduler.tasks import Task
 from bandits.store.run_folder import RunFolder
 from bandits.version import __version__
 
 
 class Heard(SilentProgress):
-    """Keeps what is said."""
+    """Keeps the lines for the user."""
 
     def __init__(self) -> None:
         self.lines: list[str] = []
@@ -114,14 +116,27 @@ def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
     assert relay.recv() == "a task"
 
 
-def test_a_machine_without_the_package_is_named():
+@pytest.fixture
+def ray():
+    return pytest.importorskip("ray")
+
+
+def test_a_task_that_was_late_is_tried_again_if_its_machine_was_lost(ray):
+    """Its time includes the wait for a core. A time limit ends the worker, and not the machine."""
+    late, since = Task(None, 0, 10, limit=1.0), time.monotonic() - 2
+    assert ray_backend._failure(ray, ray.exceptions.NodeDiedError("it has gone"), late, since).died
+    ended = ray_backend._failure(ray, ray.exceptions.WorkerCrashedError(), late, since)
+    assert not ended.died and "--task-timeout" in ended.cause
+
+
+def test_a_machine_without_the_package_is_named(ray):
     """All tasks would fail there, one after another; the text is that of Ray 2.60."""
     message = """\x1b[36mray::execute_in_time()\x1b[39m (pid=29663, ip=10.0.0.3)
   At least one of the input arguments for this task could not be computed:
 ray.exceptions.RaySystemError: System error: No module named 'bandits.scheduler'
 ModuleNotFoundError: No module named 'bandits.scheduler'"""
-    ray = SimpleNamespace(exceptions=SimpleNamespace(RayTaskError=RuntimeError, LocalRayletDiedError=KeyError))
-    lost = ray_backend._failure(ray, RuntimeError(message), SimpleNamespace(limit=None, what="replications 0-9"), 0.0)
+    error = ray.exceptions.RayTaskError("execute_on_node", message, ModuleNotFoundError())
+    lost = ray_backend._failure(ray, error, Task(None, 0, 10), 0.0)
     assert isinstance(lost, BackendLost)
     assert str(lost).startswith("10.0.0.3 lacks")
 
