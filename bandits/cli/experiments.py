@@ -68,7 +68,7 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
         settings,
         smoke=changes.smoke,
         full=changes.full,
-        pick=lambda some: choose_trials(some, changes.agents),
+        pick=lambda experiment: choose_trials(experiment, changes.agents),
     )
     for name, path in changes.typed("images", "text").items():
         declared = declared.placed(**{name: path})

@@ -81,8 +81,8 @@ def changed(
     begun = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
     if plays_on(facts):
         first = {label: job for job in reversed(begun) for label in _user_parts(job.cell)}
-        some = {job.key: job for job in first.values()}
-        if all(_plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in some.items()):
+        samples = {job.key: job for job in first.values()}
+        if all(_plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in samples.items()):
             return {}
     if begun:
         progress.say("playing some finished replications again, to see whether the code is still the same")

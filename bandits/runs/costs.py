@@ -73,7 +73,7 @@ def predict(
         cells: Sequence[Any] = planned(experiment, apart).cells
         jobs = experiment.jobs(cells, settings, batch)
         groups = grouped(range(len(cells)), lambda i: (cells[i].agent.name, cells[i].environment.name))
-        chosen = _some(groups, len(cells))
+        chosen = _to_measure(groups, len(cells))
         patience = min(1.0, PATIENCE_S / len(chosen))
         estimates = dict[int, Estimate]()
         for i in chosen:
@@ -119,7 +119,7 @@ def _wall(seconds: float, longest: float, workers: int) -> float:
     return math.sqrt(max(seconds / workers, longest) * ((seconds - longest) / workers + longest))
 
 
-def _some(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
+def _to_measure(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
     """Indices of the cells to measure: all, or evenly spaced ones of each group."""
     each = cells if cells <= MOST_MEASURED else max(1, MOST_MEASURED // len(groups))
     return [i for group in groups.values() for i in group[:: -(-len(group) // each)]]

@@ -165,8 +165,8 @@ def extend(
     """
     settings, progress = settings or Settings(), progress or bars_on_terminal()
     folder, facts, experiment = reopen(run.place, progress)
-    some: Any = [cell for cell in run.cells if cell.key in replications]
-    more = [replace(cell, replications=replications[cell.key]) for cell in some]
+    chosen: Any = [cell for cell in run.cells if cell.key in replications]
+    more = [replace(cell, replications=replications[cell.key]) for cell in chosen]
     with folder.locked():
         longer = _Writer(folder, facts, experiment, settings, progress, batch).play(more, run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)

@@ -122,12 +122,12 @@ class Agenda:
         """The first jobs that are not done."""
         return list(islice(self._backlogs.values(), NEAR))
 
-    def _free(self, some: Iterable[_Backlog]) -> list[_Backlog]:
-        """Those of some jobs that have something to hand out, and need not wait."""
+    def _free(self, backlogs: Iterable[_Backlog]) -> list[_Backlog]:
+        """Those that have something to hand out, and need not wait."""
         held = {task.job.key for task in self._alone}
         return [
             backlog
-            for backlog in some
+            for backlog in backlogs
             if backlog.ranges and backlog.job.key not in held and self._backlogs.keys().isdisjoint(backlog.job.requires)
         ]
 

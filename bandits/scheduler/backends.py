@@ -79,7 +79,7 @@ def run_tasks(
 
 
 def _in_pool(
-    next_task: Callable[..., Task | None], vacant: list[str | None], code: UserCode, kept: IdleWorkers | None
+    next_task: Callable[..., Task | None], vacant: list[str | None], code: UserCode, crew: IdleWorkers | None
 ) -> Generator[Result]:
     """Run tasks in worker processes. Each starts when there is a task for it, and one that dies is replaced.
 
@@ -87,10 +87,10 @@ def _in_pool(
         next_task: The next task, or None if there is none for the moment. It may get the worker's last task.
         vacant: ``CUDA_VISIBLE_DEVICES`` of each worker that may start; None where it needs no GPU.
         code: What each worker must know beyond the package.
-        kept: Where workers come from and go to; None to start and end them here.
+        crew: Where workers come from and go to; None to start and end them here.
     """
     workers: list[Worker] = []
-    with IdleWorkers() if kept is None else nullcontext(kept) as reserve:
+    with IdleWorkers() if crew is None else nullcontext(crew) as reserve:
         try:
             while True:
                 idle = [worker for worker in workers if worker.work is None]

@@ -51,8 +51,8 @@ class Declaration(Protocol):
     def replace(self, **changes: Any) -> Declaration:
         """A copy with some fields replaced."""
 
-    def moved(self, **places: str) -> Declaration:
-        """The same where its pre-trained ``model``, ``images`` or ``text`` lie in other places.
+    def moved(self, **paths: str) -> Declaration:
+        """The same where its pre-trained ``model``, ``images`` or ``text`` have other paths.
 
         Raises:
             BadParameter: It uses none.

@@ -106,9 +106,9 @@ def test_a_bad_agent_costs_its_own_cells_only(bandits, plugin, tries, tally):
     path = plugin(AGENTS.replace("ROUNDS", repr(rounds)), "bad.py")
     for backend in ("auto", "serial", "ray")[: tries(1, 3)]:
         options = ("--backend", backend, "--workers", 2, "--task-timeout", 4 if backend != "ray" else 30)
-        answer = bandits("run", path, *options, "--out", backend, "--json", "--quiet")
-        assert answer.code == 1
-        failures = answer.json["failures"]
+        reply = bandits("run", path, *options, "--out", backend, "--json", "--quiet")
+        assert reply.code == 1
+        failures = reply.json["failures"]
         assert len(failures) == len(rounds) * len(CAUSES)
         for failure in failures:
             name = failure["label"].partition("(")[0]
@@ -129,16 +129,16 @@ def test_a_bad_agent_costs_its_own_cells_only(bandits, plugin, tries, tally):
 )
 def test_a_constructor_that_ends_or_hangs_its_process_is_said_so(bandits, plugin, name, cause):
     path = plugin(CONSTRUCTORS.replace("NAME", name), f"{name}.py")
-    answer = bandits("run", path, "--task-timeout", 1, "--out", "r", "--quiet")
-    assert answer.code == 1
-    assert re.search(f"constructing .*{cause}", answer.err)
+    reply = bandits("run", path, "--task-timeout", 1, "--out", "r", "--quiet")
+    assert reply.code == 1
+    assert re.search(f"constructing .*{cause}", reply.err)
     assert not Path("r").exists()
 
 
 def test_beside_others_such_a_constructor_costs_its_own_cells_only(bandits, plugin):
     path = plugin(CONSTRUCTORS.replace('agent("NAME")', 'agent("ends"), agent("uniform"), agent("hangs")'), "both.py")
-    answer = bandits("run", path, "--task-timeout", 3, "--out", "r", "--json", "--quiet")
-    assert answer.code == 1, answer.err
-    assert {failure["label"].partition(" ")[0] for failure in answer.json["failures"]} == {"ends", "hangs"}
+    reply = bandits("run", path, "--task-timeout", 3, "--out", "r", "--json", "--quiet")
+    assert reply.code == 1, reply.err
+    assert {failure["label"].partition(" ")[0] for failure in reply.json["failures"]} == {"ends", "hangs"}
     complete = {row["agent"]: row["replications"] for row in bandits("show", "r", "--json").json}
     assert complete == {"ends": 0, "uniform": 4, "hangs": 0}

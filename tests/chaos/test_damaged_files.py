@@ -52,9 +52,9 @@ def cut(data: bytes, draw: random.Random) -> bytes:
     return data[: draw.randrange(len(data))]
 
 
-def table(answer):
+def table(reply):
     """Rows of ``show --json`` but for the speed, which is new where replications were played again."""
-    return [{k: v for k, v in row.items() if k != "run_steps_per_s"} for row in answer.json]
+    return [{k: v for k, v in row.items() if k != "run_steps_per_s"} for row in reply.json]
 
 
 @pytest.mark.parametrize("damage", [flip, cut])
@@ -66,15 +66,15 @@ def test_damage_anywhere_gives_one_line_or_right_numbers(study, tmp_path, bandit
             shutil.copytree(study, place := tmp_path / f"{path.name} {n}")
             (place / path.relative_to(study)).write_bytes(damage(path.read_bytes(), draw))
             for command in (["show", place, "--json"], ["verify", place, "--sample", 1], ["resume", place, "--quiet"]):
-                answer = bandits(*command)
-                if answer.code == 0:
+                reply = bandits(*command)
+                if reply.code == 0:
                     fine = table(bandits("show", place, "--json")) == expected
-                elif command[0] == "verify" and answer.code == 1:
-                    fine = "DAMAGED " in answer.out
+                elif command[0] == "verify" and reply.code == 1:
+                    fine = "DAMAGED " in reply.out
                 else:
-                    fine = answer.code == 2 and answer.err.startswith("error: ") and answer.err.count("\n") == 1
+                    fine = reply.code == 2 and reply.err.startswith("error: ") and reply.err.count("\n") == 1
                 tally(f"{damage.__name__} in {path.suffix}, then {command[0]}", fine)
-                assert fine, (command, path.name, n, answer)
+                assert fine, (command, path.name, n, reply)
             shutil.rmtree(place)
 
 
@@ -181,9 +181,9 @@ def test_a_run_of_version_0_1_0_opens_verifies_and_goes_on(study, old):
 def test_missing_rows_in_a_run_of_version_0_1_0_are_said_in_one_line(study, old, bandits):
     rewrite(next(old.glob("log/*/*.parquet")), lambda rows: pa.concat_tables([rows[:2], rows[3:]]))
     for command in ("show", "compare", "export"):
-        answer = bandits(command, old)
-        assert (answer.code, answer.err.count("\n")) == (2, 1)
-        assert "is damaged" in answer.err
+        reply = bandits(command, old)
+        assert (reply.code, reply.err.count("\n")) == (2, 1)
+        assert "is damaged" in reply.err
     assert bandits("resume", old).code == 0
     assert load(old).to_pandas().equals(load(study).to_pandas())
 
@@ -191,17 +191,17 @@ def test_missing_rows_in_a_run_of_version_0_1_0_are_said_in_one_line(study, old,
 def test_tensors_have_checksums_too(tmp_path, study, tries):
     folder, draw = RunFolder.open(study), random.Random(2)
     cell = folder.cells()["cell"][0].as_py()
-    kept = pa.table(
+    tensors = pa.table(
         {"replication": [0, 1], "name": ["x", "x"], "shape": [[2], [2]], "values": [[0.5, 1.0], [2.0, 3.0]]}
     )
-    data = encode(kept, identity(cell, 0, 3))
+    data = encode(tensors, identity(cell, 0, 3))
     for _ in range(tries(20, 2_000)):
         folder.write_tensors(cell, 0, 3, flip(data, draw))
         try:
-            (found,) = folder.tensors(cell)
+            (read,) = folder.tensors(cell)
         except BanditsError as error:
             assert "tensors/" in str(error)
             assert len(folder.unfit(cell)) == 1
         else:
-            assert found.equals(kept)
+            assert read.equals(tensors)
     shutil.rmtree(study / "tensors")

@@ -192,11 +192,11 @@ def test_a_run_that_is_struck_at_a_random_moment_ends_cleanly_and_resumes(study,
         out, err = process.communicate(timeout=120)
         clean = "Traceback" not in out + err
         complete = RunFolder.open(place).facts()["status"] == "complete"
-        told = who == "SIGKILL" or complete or f"bandits resume {place}" in err
+        has_remedy = who == "SIGKILL" or complete or f"bandits resume {place}" in err
         finished = resume(place, Settings("serial"))
         same = not finished.failures and rows(place, experiment) == rows(tmp_path / "whole", experiment)
-        tally(f"{who}, {backend}", clean and told and same)
-        assert (clean, told, same) == (True, True, True), err
+        tally(f"{who}, {backend}", clean and has_remedy and same)
+        assert (clean, has_remedy, same) == (True, True, True), err
 
 
 def wait_for_a_part(place: Path) -> None:

@@ -52,10 +52,10 @@ def run(bandits, plugin, monkeypatch) -> Path:
 @pytest.mark.parametrize("command", [("verify", "run"), ("resume", "run", *MORE)])
 def test_a_plug_in_of_somebody_elses_run_runs_only_where_it_is_named(bandits, run, monkeypatch, command):
     become("the second", monkeypatch)
-    answer = bandits(*command)
-    assert answer.code == 2
+    reply = bandits(*command)
+    assert reply.code == 2
     path = Path("mine.py").resolve()
-    assert f"--plugin {path}" in answer.err
+    assert f"--plugin {path}" in reply.err
     assert not Path("ran").exists()
     assert bandits(*command, "--plugin", path).code == 0
     assert Path("ran").exists()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import pickle
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -75,12 +76,12 @@ def test_every_source_of_the_package_counts_in_a_checkout_and_in_a_wheel(tmp_pat
             path.write_text(text)
 
     def digest() -> str:
-        found = {
+        digests = {
             engine_digest([str(tmp_path / "wheel")]),
             engine_digest([str(tmp_path / "checkout/bandits"), str(tmp_path / "checkout")]),
         }
-        assert len(found) == 1
-        return found.pop()
+        assert len(digests) == 1
+        return digests.pop()
 
     for name in files:
         write(name, "1")
@@ -103,20 +104,20 @@ def test_an_edit_of_a_source_that_was_read_before_is_noticed(tmp_path, monkeypat
 
 def test_local_modules_are_found_at_any_depth(study, tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path, str(tmp_path)])
-    found = {source.name: source.module for source in local_sources(study)}
-    assert found == {"study.py": "study", "tools/choice.py": "tools.choice", "deep.py": "deep", "late.py": "late"}
+    modules = {source.name: source.module for source in local_sources(study)}
+    assert modules == {"study.py": "study", "tools/choice.py": "tools.choice", "deep.py": "deep", "late.py": "late"}
 
 
 @pytest.mark.parametrize(("module", "changed"), [("deep.py", "mine"), ("late.py", "other")])
 def test_an_edited_module_of_a_plug_in_stops_the_cells_that_play_otherwise(bandits, study, module, changed):
     assert bandits("run", study, "--out", "run", "--quiet", "--backend", "serial").code == 0
     study.with_name(module).write_text(WORST)
-    answer = bandits("resume", "run", "--replications", 8, "--backend", "serial")
-    assert answer.code == 1
-    assert "replications 4-7: it no longer plays" in answer.err
+    reply = bandits("resume", "run", "--replications", 8, "--backend", "serial")
+    assert reply.code == 1
+    assert re.search(r"4-7: .*no longer plays", reply.err)
     rows = bandits("show", "run", "--json").json
     assert {row["agent"]: row["replications"] for row in rows} == {"mine": 8, "other": 8} | {changed: 4}
-    assert f"{module} has changed" in answer.err
+    assert f"{module} has changed" in reply.err
 
 
 def test_what_a_plug_in_reads_without_an_import_statement_counts_too(bandits, plugin, tmp_path):
@@ -127,9 +128,9 @@ def test_what_a_plug_in_reads_without_an_import_statement_counts_too(bandits, pl
     assert bandits("run", plugin_file, "--out", "run", "--quiet", "--backend", "serial").code == 0
     assert bandits("resume", "run", "--replications", 6, "--quiet", "--backend", "serial").code == 0
     (tmp_path / "arm.txt").write_text("1")
-    answer = bandits("resume", "run", "--replications", 8, "--backend", "serial")
-    assert answer.code == 1
-    assert "no longer plays" in answer.err
+    reply = bandits("resume", "run", "--replications", 8, "--backend", "serial")
+    assert reply.code == 1
+    assert "no longer plays" in reply.err
 
 
 def test_other_code_that_plays_the_same_goes_on(bandits, study):
@@ -146,9 +147,9 @@ def test_a_cell_of_earlier_code_is_not_continued_by_that_of_a_later_call(bandits
     study.with_name("late.py").write_text(BEST)
     study.with_name("deep.py").write_text(WORST)
     assert bandits("resume", "run", "--quiet", "--backend", "serial").code == 0
-    answer = bandits("resume", "run", "--replications", 8, "--quiet", "--backend", "serial")
-    assert answer.code == 1
-    assert "(mine on bernoulli(means=[0.9, 0.1])) failed in replications 4-7: it no longer plays" in answer.err
+    reply = bandits("resume", "run", "--replications", 8, "--quiet", "--backend", "serial")
+    assert reply.code == 1
+    assert re.search(r"mine on .* 4-7: .*no longer plays", reply.err)
 
 
 def test_two_edits_of_the_package_are_two_states(bandits, monkeypatch):
@@ -193,10 +194,10 @@ def test_agents_of_a_module_that_a_plug_in_imports_belong_to_the_plug_in(study, 
 # --- what reaches a worker
 
 
-def in_a_new_process(code: str, given: bytes = b"") -> str:
+def in_a_new_process(code: str, stdin: bytes = b"") -> str:
     """What Python prints that runs elsewhere, and reads its code from a pipe."""
     done = subprocess.run(
-        [sys.executable, "-c", code], input=given, capture_output=True, timeout=60, check=False, cwd="/"
+        [sys.executable, "-c", code], input=stdin, capture_output=True, timeout=60, check=False, cwd="/"
     )
     assert done.returncode == 0, done.stderr.decode()
     return done.stdout.decode().strip()

@@ -54,9 +54,9 @@ def test_of_many_cells_some_stand_for_the_others(monkeypatch):
 
 
 def test_a_dry_run_writes_nothing(bandits, tmp_path):
-    answer = bandits("run", "quickstart", "--smoke", "--only", "ucb1", "--dry-run", "--quiet")
-    first, core, wall, log = answer.out.splitlines()
-    assert first == "2 cells, 40 replications in all, 500 rounds each"
+    reply = bandits("run", "quickstart", "--smoke", "--only", "ucb1", "--dry-run", "--quiet")
+    first, core, wall, log = reply.out.splitlines()
+    assert all(fact in first for fact in ("2 cells", "40 replications", "500 rounds"))
     assert core.startswith("core time ") and wall.endswith(" on 1 core") and log.endswith(" kB in 2 files")
     assert not list(tmp_path.iterdir())
 

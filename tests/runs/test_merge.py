@@ -100,8 +100,8 @@ def test_the_replications_of_several_seeds_are_pooled(bandits, tmp_path, block):
     assert log.compare()["paired"].tolist() == [True]
     assert not {cell.cell for cell in log.cells} & {*first.cell, *later.cell}, "they hold other numbers"
     for command in (("resume", "whole"), ("verify", "whole"), ("merge", "whole", parts[0], "--out", "twice")):
-        answer = bandits(*command)
-        assert (answer.code, "pools" in answer.err) == (2, True)
+        reply = bandits(*command)
+        assert (reply.code, "pools" in reply.err) == (2, True)
 
 
 def test_seeds_are_pooled_only_if_nothing_is_missing(tmp_path):
@@ -169,9 +169,9 @@ def test_parts_that_a_changed_plug_in_played_are_refused(bandits, plugin):
         assert (
             bandits("run", file, "--part", f"{k}/2", "--out", f"part-{k}", "--quiet", "--backend", "serial").code == 0
         )
-    answer = bandits("merge", "part-1", "part-2", "--out", "whole")
-    assert answer.code == 2
-    assert "different code" in answer.err
+    reply = bandits("merge", "part-1", "part-2", "--out", "whole")
+    assert reply.code == 2
+    assert "different code" in reply.err
 
 
 def test_there_may_be_more_parts_than_replications(bandits):
@@ -182,8 +182,8 @@ def test_there_may_be_more_parts_than_replications(bandits):
 
 def test_neural_runs_are_refused(bandits):
     assert bandits("run", "gaussian_ddim", "--smoke", "--quiet", "--backend", "serial", "--out", "run").code == 0
-    answer = bandits("merge", "run", "--out", "whole")
-    assert (answer.code, "is a neural run" in answer.err) == (2, True)
+    reply = bandits("merge", "run", "--out", "whole")
+    assert (reply.code, "is a neural run" in reply.err) == (2, True)
 
 
 def test_parts_of_another_run_are_refused(tmp_path):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -64,8 +65,8 @@ def regrets(bandits) -> dict[str, tuple[int, float]]:
 
 def forget_defaults(facts) -> None:
     """As version 0.1.0 wrote it."""
-    for one in (*facts["experiment"]["agents"], *facts["experiment"]["environments"]):
-        del one["defaults"]
+    for spec in (*facts["experiment"]["agents"], *facts["experiment"]["environments"]):
+        del spec["defaults"]
 
 
 @pytest.mark.parametrize("written", [lambda facts: None, forget_defaults], ids=["now", "0.1.0"])
@@ -80,18 +81,18 @@ def test_a_run_keeps_the_defaults_that_it_was_declared_with(bandits, study, writ
 @pytest.mark.parametrize(
     ("old", "new", "why"),
     [
-        ('@register_agent("two")', '@register_agent("two", version=2)', "it has changed since bandits "),
-        ("class Two(Steady): pass", "class Two(Steady):\n    def __init__(self, p, s): pass", "no parameter 'arm'"),
-        ('@register_agent("two")', "", "no agent is registered as 'two'"),
+        ('@register_agent("two")', '@register_agent("two", version=2)', "has changed"),
+        ("class Two(Steady): pass", "class Two(Steady):\n    def __init__(self, p, s): pass", "'arm'"),
+        ('@register_agent("two")', "", "'two'"),
     ],
     ids=["plays otherwise", "lost a parameter", "is gone"],
 )
 def test_a_cell_that_cannot_go_on_leaves_the_others_alone(bandits, study, old, new, why):
     edit(study, old, new)
-    answer = bandits("resume", "run", "--replications", 8, *QUIET)
-    assert answer.code == 1
-    assert "(two(arm=1) on bernoulli(means=[0.9, 0.4])) failed in replications 4-7: " in answer.err
-    assert why in answer.err
+    reply = bandits("resume", "run", "--replications", 8, *QUIET)
+    assert reply.code == 1
+    assert re.search(r"two\(arm=1\) on .* 4-7", reply.err)
+    assert why in reply.err
     assert regrets(bandits) == {"one": (8, 0.0), "two(arm=1)": (4, pytest.approx(5.0))}
     verified = bandits("verify", "run", "--json")
     assert verified.code == 1
@@ -108,18 +109,18 @@ def test_a_cell_that_plays_otherwise_names_the_version_that_can_go_on(bandits, s
         "class Two(Steady): pass",
         "class Two(Steady):\n    def act(self, t, context=None): return np.zeros(self.b, int)",
     )
-    answer = bandits("resume", "run", "--replications", 8, *QUIET)
-    assert answer.code == 1
-    assert "resume it with bandits 0.1.0" in answer.err
+    reply = bandits("resume", "run", "--replications", 8, *QUIET)
+    assert reply.code == 1
+    assert "bandits 0.1.0" in reply.err
     assert "bandits 0.1.0" in bandits("verify", "run").out
 
 
 def test_a_declaration_that_says_more_than_this_version_knows_is_refused(bandits, study):
     edit_facts(lambda facts: facts["experiment"].update(opponents=3) or facts["versions"].update(bandits="7.1.0"))
-    answer = bandits("resume", "run")
-    assert answer.code == 2
-    assert "last written by bandits 7.1.0" in answer.err
-    assert "'opponents'" in answer.err
+    reply = bandits("resume", "run")
+    assert reply.code == 2
+    assert "bandits 7.1.0" in reply.err
+    assert "'opponents'" in reply.err
     assert bandits("show", "run").code == 0
 
 

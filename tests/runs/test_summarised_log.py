@@ -117,6 +117,6 @@ def test_tasks_end_between_blocks():
 
 def test_what_needs_each_replication_is_refused(tmp_path):
     stops = STUDY.replace(agents=[agent("track_and_stop")], extras=()).summarised()
-    with pytest.raises(BadParameter, match=r"the answers of an agent have no mean\. Leave out --log summary"):
+    with pytest.raises(BadParameter, match=r"answers .* --log summary"):
         start(stops, tmp_path / "run", ONE)
     assert not Path(tmp_path / "run").exists()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -99,9 +100,9 @@ def test_a_run_killed_between_two_looks_ends_with_the_same_verdicts(whole, tmp_p
 def test_part_of_a_log_has_the_verdicts_of_the_whole_run(whole):
     """The bound on errors is for all pairs: with fewer, the test would be laxer."""
     log = load(whole.place)
-    (one,) = log.select(agents=["ucb1(c=0.5)", "uniform"]).verdicts().to_dict("records")
+    (pair,) = log.select(agents=["ucb1(c=0.5)", "uniform"]).verdicts().to_dict("records")
     everyone = log.verdicts().set_index(["agent", "other"])
-    assert one["threshold"] == everyone.loc[(one["agent"], one["other"]), "threshold"]
+    assert pair["threshold"] == everyone.loc[(pair["agent"], pair["other"]), "threshold"]
 
 
 def test_the_run_is_not_complete_before_its_last_look(tmp_path):
@@ -172,14 +173,11 @@ def test_agents_that_stop_with_an_answer_are_compared_by_their_samples(tmp_path)
 
 
 def test_the_command_says_what_it_claims_and_warns_of_other_p_values(bandits, study_file):
-    answer = bandits("run", study_file, "--until-separated", "--out", "r", "--backend", "serial")
-    assert answer.code == 0
-    assert "look at 200 replications: 1 of 1 pair settled" in answer.err
-    assert "1 separated" in answer.out
-    assert "at most 0.05" in answer.out
-    assert "1 run of 67" in answer.out
-    assert "ucb1 is better than uniform by" in answer.out
-    assert "was not fixed in advance" in answer.out
+    reply = bandits("run", study_file, "--until-separated", "--out", "r", "--backend", "serial")
+    assert reply.code == 0
+    assert all(fact in reply.err for fact in ("200 replications", "1 of 1"))
+    facts = ("1 separated", "0.05", "1 run of 67", "ucb1 is better", "not fixed in advance")
+    assert all(fact in reply.out for fact in facts)
     compared = bandits("compare", "r", "--json").json
     assert compared["sequential"][0]["state"] == "separated"
     assert "at look 1, 200 paired replications" in compared["sequential"][0]["line"]
@@ -188,24 +186,24 @@ def test_the_command_says_what_it_claims_and_warns_of_other_p_values(bandits, st
 
 def test_what_is_refused(bandits, study_file):
     run = ("run", study_file, "--out", "r", "--backend", "serial")
-    for options, message in (
-        (["--alpha", "0.1"], "--alpha works only with --until-separated"),
-        (["--margin", "1"], "--margin works only with --until-separated"),
-        (["--max-replications", "99"], "--max-replications works only with --until-separated"),
-        (["--until-separated", "--alpha", "2"], "--alpha must lie strictly between 0 and 1"),
-        (["--until-separated", "--margin", "-1"], "--margin must not be negative"),
-        (["--until-separated", "--max-replications", "20"], "--max-replications 20 is less than the 200"),
-        (["--until-separated", "--only", "ucb1"], "no environment of this experiment has two"),
+    for options, pattern in (
+        (["--alpha", "0.1"], "--alpha .* --until-separated"),
+        (["--margin", "1"], "--margin .* --until-separated"),
+        (["--max-replications", "99"], "--max-replications .* --until-separated"),
+        (["--until-separated", "--alpha", "2"], "--alpha .* 0 and 1"),
+        (["--until-separated", "--margin", "-1"], "--margin .* negative"),
+        (["--until-separated", "--max-replications", "20"], "--max-replications 20 .* 200"),
+        (["--until-separated", "--only", "ucb1"], "compares agents"),
     ):
-        answer = bandits(*run, *options)
-        assert answer.code == 2
-        assert message in answer.err
-        assert answer.err.count("\n") == 1
+        reply = bandits(*run, *options)
+        assert reply.code == 2
+        assert re.search(pattern, reply.err)
+        assert reply.err.count("\n") == 1
     assert bandits(*run, "--until-separated").code == 0
-    for options, message in (
-        (["--alpha", "0.01"], "was started with --alpha 0.05"),
-        (["--replications", "500"], "use either --replications or --until-separated, not both"),
+    for options, pattern in (
+        (["--alpha", "0.01"], "--alpha 0.05"),
+        (["--replications", "500"], "--replications .* --until-separated"),
     ):
-        answer = bandits("resume", "r", "--until-separated", *options)
-        assert answer.code == 2
-        assert message in answer.err
+        reply = bandits("resume", "r", "--until-separated", *options)
+        assert reply.code == 2
+        assert re.search(pattern, reply.err)

@@ -97,17 +97,17 @@ EXPERIMENT = Experiment(name="deadly", environments=[environment("bernoulli", me
 
 def test_a_worker_that_dies_once_is_replaced_and_its_task_tried_again(bandits, plugin, tmp_path):
     path = plugin(DEADLY.replace("FLAG", repr(str(tmp_path / "flag"))))
-    answer = bandits("run", path, "--backend", "pool", "--workers", 2, "--out", "r", "--json", "--quiet")
-    assert answer.code == 0, answer.err
+    reply = bandits("run", path, "--backend", "pool", "--workers", 2, "--out", "r", "--json", "--quiet")
+    assert reply.code == 0, reply.err
     assert (tmp_path / "flag").exists(), "the worker should have died once"
     assert {row["replications"] for row in bandits("show", "r", "--json").json} == {8}
 
 
 def test_a_worker_that_always_dies_fails_its_own_cell_only(bandits, plugin):
     path = plugin(DEADLY.replace("FLAG", "''"))
-    answer = bandits("run", path, "--backend", "pool", "--workers", 2, "--out", "r", "--json", "--quiet")
-    assert answer.code == 1
-    (failure,) = {failure["label"]: failure for failure in answer.json["failures"]}.values()
+    reply = bandits("run", path, "--backend", "pool", "--workers", 2, "--out", "r", "--json", "--quiet")
+    assert reply.code == 1
+    (failure,) = {failure["label"]: failure for failure in reply.json["failures"]}.values()
     assert failure["label"].startswith("deadly")
     assert "died 3 times" in failure["cause"]
     assert {r["agent"].split("(")[0]: r["replications"] for r in bandits("show", "r", "--json").json} == {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -71,14 +72,14 @@ def test_a_time_limit_holds_for_built_in_agents_too(tmp_path):
     """Nothing can end what plays in this process."""
     run = start(SMALL, tmp_path / "run", Settings("serial", task_timeout=1e-6))
     assert len(run.failures) == 2
-    assert all("replications 0-3: no result after 1e-06 s" in failure.cause for failure in run.failures)
+    assert all(re.search("0-3: .* 1e-06 s.*--task-timeout", failure.cause) for failure in run.failures)
 
 
 @pytest.mark.parametrize("seconds", ["0", "-1", "nan"])
 def test_a_time_limit_is_a_number_of_seconds(bandits, seconds):
-    answer = bandits("run", "quickstart", "--task-timeout", seconds)
-    assert (answer.code, answer.err.count("\n")) == (2, 1)
-    assert "--task-timeout" in answer.err
+    reply = bandits("run", "quickstart", "--task-timeout", seconds)
+    assert (reply.code, reply.err.count("\n")) == (2, 1)
+    assert "--task-timeout" in reply.err
 
 
 def test_a_worker_has_the_environment_that_its_driver_has_now(bandits, plugin, monkeypatch):
