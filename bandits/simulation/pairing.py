@@ -70,7 +70,13 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     if problem.n_places is None or lookup("agent", agent.name).abilities.plays_lists:
         return agent.build(problem, streams.for_agent())
     places = Places(problem, streams.size)
-    return places.fill(agent.build(places.problem, streams.for_agent()))
+    player = agent.build(places.problem, streams.for_agent())
+    if method(player, "played"):
+        raise UnsupportedProblem(
+            f"agent {agent.label}: waits for a reward of every play, and a place that nobody looks at brings none: "
+            "play cucb or ucb1"
+        )
+    return places.fill(player)
 
 
 def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:

@@ -168,6 +168,7 @@ def test_more_lists_than_escb_can_go_through_are_refused():
     ("name", "env", "message"),
     [
         ("exp3", TOP_TWO, "plays one arm.*play cucb"),
+        ("delayed_ucb", TOP_TWO, "reward of every play.*play cucb"),
         ("ucb1", MATCHES, "only some lists.*play cucb"),
         ("mnl_ucb", TOP_TWO, "needs the prices.*play cucb"),
         ("cucb", environment("bernoulli", means=[0.5, 0.4]), "chooses lists.*play ucb1"),
