@@ -56,15 +56,15 @@ TUNED: Mapping[str, Mapping[str, Any]] = {  # by 48 validation images and networ
 }
 
 
-def arm(method: str, seed: int = 0, **options: Any) -> Spec:
+def variant(method: str, seed: int = 0, **options: Any) -> Spec:
     """A method with its chosen parameters, or with others."""
     return trial("style_mnist", method=method, options=options or TUNED.get(method, {}), model_seed=seed)
 
 
-def arms(seed: int) -> list[Spec]:
+def variants(seed: int) -> list[Spec]:
     """Controls, tuned methods, and the proximal control with the optimiser and the rate of the authors' code."""
-    methods = [arm(method, seed) for method in ("copy", "none", *CANDIDATES)]
-    return [*methods, arm("proximal", seed, optimiser="adam", rate=0.1)]
+    methods = [variant(method, seed) for method in ("copy", "none", *CANDIDATES)]
+    return [*methods, variant("proximal", seed, optimiser="adam", rate=0.1)]
 
 
 def on_a_pipeline(**more: int) -> list[Spec]:
@@ -88,14 +88,14 @@ EXPERIMENT = register_experiment(
         name="rb_modulation",
         pretrained=PHOTOGRAPHS,
         summary="RB-Modulation and gradient guidance on coloured MNIST: a digit in the style of a reference.",
-        trials=[spec for seed in range(3) for spec in arms(seed)],
+        trials=[spec for seed in range(3) for spec in variants(seed)],
         replications=500,  # each test image once
         seed=10,
         claim="Control of the image that a diffusion ends at brings more of a reference's style than guidance by "
         "gradients does (Rout et al., ICLR 2025).",
-        about=[arm("proximal")],
-        against=[arm("guidance")],
-        smoke={"replications": 24, "trials": arms(0)},
+        about=[variant("proximal")],
+        against=[variant("guidance")],
+        smoke={"replications": 24, "trials": variants(0)},
     )
 )
 

@@ -76,7 +76,7 @@ def published(method: str, seed: int = 0) -> Spec:
     return trial("reference_mnist", method=method, model_seed=seed, guided_by="prompt", scale=3.0)
 
 
-def arms(seed: int) -> list[Spec]:
+def variants(seed: int) -> list[Spec]:
     """All methods with one network."""
     attentions = ("none", "concat", "afa")
     return [*(tuned(method, seed) for method in TUNED), *(published(method, seed) for method in attentions)]
@@ -86,14 +86,14 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="reference_attention",
         summary="Attention feature aggregation on coloured MNIST: does less of a reference's content leak?",
-        trials=[spec for seed in range(3) for spec in arms(seed)],
+        trials=[spec for seed in range(3) for spec in variants(seed)],
         replications=500,  # each test image once
         seed=10,
         claim="Less of a reference's content leaks with attention feature aggregation than with one attention to all "
         "tokens (Rout et al., ICLR 2025).",
         about=[tuned("afa"), published("afa")],
         against=[tuned("concat"), published("concat")],
-        smoke={"replications": 24, "trials": arms(0)},
+        smoke={"replications": 24, "trials": variants(0)},
     )
 )
 

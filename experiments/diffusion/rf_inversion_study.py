@@ -59,7 +59,7 @@ __all__ = ["EXPERIMENT"]
 INVERSIONS = ("ODE inversion", "DDIM inversion", "BDIA", "RF-Inversion")
 
 
-def arms(seed: int, *calls: int) -> list[Spec]:
+def variants(seed: int, *calls: int) -> list[Spec]:
     """Controls and tuned methods on every edit, and round trips, with one network."""
     edits = [
         spec
@@ -99,13 +99,13 @@ EXPERIMENT = register_experiment(
         name="rf_inversion",
         pretrained=PHOTOGRAPHS,
         summary="RF-Inversion, SDEdit and other inversions on edits of MNIST: quality against calls of the network.",
-        trials=[spec for seed in range(3) for spec in arms(seed, *CALLS)],
+        trials=[spec for seed in range(3) for spec in variants(seed, *CALLS)],
         replications=500,
         seed=8,
         claim="With a pull towards the image, inversion by a rectified flow edits better (Rout et al., ICLR 2025).",
         about=[tuned("RF-Inversion", edit, 24) for edit in EDITS],
         against=[tuned("no pull", edit, 24) for edit in EDITS],
-        smoke={"replications": 24, "trials": arms(0, 24)},
+        smoke={"replications": 24, "trials": variants(0, 24)},
     )
 )
 

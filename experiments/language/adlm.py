@@ -26,17 +26,17 @@ _TEXTS = (50, 200, 1000, 5000)
 def _networks(**size: float) -> list[Spec]:
     """ADLM as published, two stages without anchors, and the others; all of one size."""
 
-    def arm(name: str, **parameters: Any) -> Spec:
+    def variant(name: str, **parameters: Any) -> Spec:
         return trial("language_model", **parameters, **size).named(name)
 
     return [
-        arm("ADLM, gamma = 0.003"),
-        arm("two stages, no anchors", method="two_stage"),
-        *(arm(f"ADLM, gamma = {gamma:g}", gamma=gamma) for gamma in (0.1, 1.0)),
-        arm("ADLM, gamma = 1, told the deciding word", gamma=1.0, anchors="deciding"),
-        *(arm(f"control: {words} words, gamma = 1", gamma=1.0, anchors=words) for words in ("common", "all")),
-        arm("MDLM", method="mdlm"),
-        arm("autoregressive", method="autoregressive"),
+        variant("ADLM, gamma = 0.003"),
+        variant("two stages, no anchors", method="two_stage"),
+        *(variant(f"ADLM, gamma = {gamma:g}", gamma=gamma) for gamma in (0.1, 1.0)),
+        variant("ADLM, gamma = 1, told the deciding word", gamma=1.0, anchors="deciding"),
+        *(variant(f"control: {words} words, gamma = 1", gamma=1.0, anchors=words) for words in ("common", "all")),
+        variant("MDLM", method="mdlm"),
+        variant("autoregressive", method="autoregressive"),
     ]
 
 

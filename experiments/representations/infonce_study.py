@@ -29,8 +29,12 @@ EXPERIMENT = register_experiment(
         claim="InfoNCE keeps clusters where augmentations are close and intertwined, relative to what the encoder can "
         "tell apart (Parulekar et al. 2023).",
         trials=[
-            *(trial("infonce_quadrants", frequency=frequency, **arm) for frequency in (0.5, 8.0) for arm in _QUADRANTS),
-            *(trial("infonce_images", **arm) for arm in _IMAGES),
+            *(
+                trial("infonce_quadrants", frequency=frequency, **variant)
+                for frequency in (0.5, 8.0)
+                for variant in _QUADRANTS
+            ),
+            *(trial("infonce_images", **variant) for variant in _IMAGES),
         ],
         about=[
             *(trial("infonce_quadrants", frequency=frequency, radius=0.2) for frequency in (0.5, 8.0)),
