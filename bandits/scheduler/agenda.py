@@ -154,8 +154,9 @@ class Agenda:
     def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
         """Take a task off what is left of a job."""
         assert backlog.estimate is not None
+        target = task_seconds(self.seconds, workers)
         first, count = backlog.ranges.pop(0)
-        task = next(cut(backlog.job, first, count, backlog.estimate, task_seconds(self.seconds, workers)))
+        task = next(cut(backlog.job, first, count, backlog.estimate, target))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
         backlog.running += 1

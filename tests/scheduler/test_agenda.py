@@ -87,6 +87,14 @@ def test_later_tasks_are_cut_by_what_the_first_one_took():
     assert todo.next(1).count == 20
 
 
+@pytest.mark.parametrize(("replications", "first_task"), [(10_000, 200), (400, 50), (100, 25)])
+def test_tasks_of_several_workers_shrink_only_towards_the_end(replications, first_task):
+    """Two seconds; then an eighth of what two workers have left; but no less than a quarter of a second."""
+    todo = agenda(A, replications=replications)
+    measured(todo, todo.next(2), seconds=0.01)
+    assert todo.next(2).count == first_task
+
+
 def test_a_task_whose_worker_died_is_tried_again_and_the_last_time_alone():
     todo = agenda(A, B, replications=10)
     for _ in range(2):
