@@ -38,6 +38,9 @@ _ENVIRONMENT = {
     "RAY_USAGE_STATS_ENABLED": "0",
     "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0",
     "RAY_DEDUP_LOGS_SKIP_REGEX": ".",  # remarks on dead workers, which Ray prints among our results
+    # By default a worker is given back after half a second, so after each task. It then waits until the other machines
+    # have heard that it is free, which they do ten times a second.
+    "RAY_worker_lease_timeout_milliseconds": "30000",
 }
 _LOCAL_ENVIRONMENT = {
     "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # listen to this machine alone, as Ray does on those systems
