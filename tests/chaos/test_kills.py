@@ -120,7 +120,9 @@ def test_machines_join_a_cluster_leave_and_are_lost(study, tmp_path, tries, tall
         same = not run.failures and rows(run.place, experiment) == rows(tmp_path / "whole", experiment)
         tally("node lost", same)
         assert (same, moving.steps) == (True, []), (run.failures, moving.parts)
-        beheaded = start(experiment, tmp_path / "beheaded", settings, Upheaval(lambda: nodes.kill(0)))
+        # workers play on for a moment without a head, which may be enough for so short a run
+        lose_head = Upheaval(lambda: nodes.kill(0), lambda: time.sleep(5))
+        beheaded = start(experiment, tmp_path / "beheaded", settings, lose_head)
     assert (beheaded.interrupted, beheaded.failures) == (True, [])
     resume(beheaded.place, Settings("serial"))
     same = rows(beheaded.place, experiment) == rows(tmp_path / "whole", experiment)
