@@ -19,6 +19,7 @@ def test_a_class_declares_with_attributes():
 
     can = Abilities.of(Careful)
     assert (can.learns_from, can.remembers, can.uses_horizon) == (("preference",), ("p",), True)
+    assert Abilities.of(type("Terse", (), {"remembers": "chances"})).remembers == ("chances",)
     assert Abilities.of(object()) == Abilities()
 
 

@@ -83,6 +83,8 @@ def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
 class IndexPolicy(ScorePolicy):
     """Play the arm with the largest index.
 
+    It declares the four `Abilities` below for all its subclasses: one that breaks such a promise must take it back.
+
     Attributes:
         pulls: How often each arm was played, float64 for arithmetic, shape (K, B).
         reward_sum: Sum of each arm's rewards, shape (K, B).

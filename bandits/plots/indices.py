@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -39,13 +39,15 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     """
     from ..numerics.streams import Streams  # these import numba, which figures of logs do not need
     from ..simulation.cell import Cell
+    from ..simulation.late import Late
 
     cell = Cell(environment, agent, seed, (horizon,), 1, ())
     streams = Streams(seed, 2)  # a batch has at least two replications
     world = cell.build_environment(streams)
     player = cell.build_agent(world, Streams(seed, 2))
-    index, n_arms = method(player, "index"), world.problem.n_arms
-    if index is None or not isinstance(getattr(player, "mean", None), np.ndarray):
+    policy: Any = player.agent if isinstance(player, Late) else player
+    index, n_arms = method(policy, "index"), world.problem.n_arms
+    if index is None or not isinstance(getattr(policy, "mean", None), np.ndarray):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
         raise BadParameter(f"{environment.label} has {n_arms} arms: at most {MOST} can be told apart in a figure")
@@ -54,8 +56,8 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     for t in range(1, horizon + 1):
         context = world.observe(t)
         index(t, out)
-        known = player.pulls[:, 0] > 0
-        means[t - 1, known], indices[t - 1, known] = player.mean[known, 0], out[known, 0]
+        known = policy.pulls[:, 0] > 0
+        means[t - 1, known], indices[t - 1, known] = policy.mean[known, 0], out[known, 0]
         action = player.act(t, context)
         player.update(t, action, world.step(t, action))
     grid = Grid.of([environment.label], [f"arm {k}" for k in range(n_arms)])

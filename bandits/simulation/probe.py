@@ -117,7 +117,7 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
     Args:
         play: Plays some replications.
         replications: How many there are.
-        n_arms: Number of arms. Others are played than so many replications: an axis of an array may be of either.
+        n_arms: Number of arms. The batch gets another size, so that swapped axes show.
         rounds: How many to look at.
         rewards: Interval that holds the rewards, as the environment declares it.
 

@@ -2,7 +2,7 @@
 
 What the agent keeps of this arm is put back to what it was before the first round. So it plays the new arm as one that
 it has never played. This needs agents that keep what they know of each arm apart: ``changes_played_arm_only``, see
-`bandits.protocol.Agent`.
+`bandits.protocol.Abilities`.
 """
 
 from __future__ import annotations

@@ -82,7 +82,7 @@ class Spec:
 
     @property
     def declared(self) -> dict[str, Any]:
-        """What it is, in later versions, too: `parameters` as `written`, without those that were added since then."""
+        """Its `parameters` as `written`, without those that later versions have added."""
         known: dict[str, Any] = written(self.parameters)
         if self.defaults is None:
             return known

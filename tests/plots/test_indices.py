@@ -23,6 +23,12 @@ def test_the_bounds_are_those_of_the_formula():
     assert np.isnan(mean[0]), "nobody has played yet"
 
 
+@pytest.mark.parametrize("name", ["ucb1", "delayed_ucb"])
+def test_late_rewards_show_when_they_arrive(name):
+    (panel,) = draw_indices(COINS.late(batch_every=10), agent(name), horizon=30).axes
+    assert np.isnan(panel.lines[1].get_ydata()).tolist() == [True] * 10 + [False] * 20
+
+
 @pytest.mark.parametrize(
     ("env", "name", "error", "message"),
     [
