@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import os
 import socket
 import time
@@ -155,3 +156,10 @@ def test_a_run_that_asks_for_a_cluster_leaves_the_environment_alone(port, monkey
     port.listen()
     Settings(ray_address=port.address)
     assert "RAY_AUTH_MODE" not in os.environ
+
+
+def test_ray_still_starts_its_api_server_where_we_leave_it_out(ray):
+    """The name is private. Without it, a local Ray would ask the metadata addresses of clouds again."""
+    from ray._private.node import Node
+
+    assert "self.start_api_server(" in inspect.getsource(Node.start_head_processes)
