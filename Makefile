@@ -30,7 +30,7 @@ lint: $(READY_DEV)
 
 types: $(READY_DEV)
 	@echo "== types =="
-	$(BIN)/mypy
+	MYPY_NUM_WORKERS=2 $(BIN)/mypy
 
 unit: $(READY_DEV)
 	@echo "== tests =="

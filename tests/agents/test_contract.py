@@ -28,10 +28,11 @@ AGENTS = [
     for entry in entries("agent")
     if entry.origin.startswith("bandits.") and not issubclass(entry.target, OptimiserAgent)  # see test_optimisers
 ]
+TESTED_APART = ("click_model", "logged", "logged_pages", "failures")  # made of a log or a pool: see their own tests
 ENVIRONMENTS = [
     environment(entry.name, **parameters)
     for entry in entries("environment")
-    if entry.origin.startswith("bandits.") and not hasattr(entry.target, "note")  # those made of a log: see test_logged
+    if entry.origin.startswith("bandits.") and entry.name not in TESTED_APART
     for parameters in getattr(entry.target, "examples", ())
 ]
 
