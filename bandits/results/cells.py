@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -203,9 +204,17 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
         lines[row["cell"]] = [
             f"cells.parquet says {name} = {stored[name]!r:.80}, and the declaration gives {value!r:.80}"
             for name, value in row.items()
-            if name in stored and name not in known_better and not _agree(stored[name], value)
+            if name in stored and name not in known_better and not _agree(*_as_data(name, stored[name], value))
         ]
     return lines
+
+
+def _as_data(column: str, *values: Any) -> Sequence[Any]:
+    """Parameters are JSON, in which the order of names means nothing: another version may declare them in another."""
+    if column.endswith("parameters"):
+        with suppress(TypeError, ValueError):  # what is no JSON differs as it is
+            return [json.loads(value) for value in values]
+    return values
 
 
 def _agree(stored: Any, declared: Any) -> bool:

@@ -6,9 +6,11 @@ import json
 import re
 from pathlib import Path
 
+import pyarrow as pa
 import pytest
 
 from bandits import Experiment, agent, environment
+from bandits.results.cells import contradictions
 from bandits.runs import reopen
 from bandits.scheduler.apart import Apart
 from bandits.simulation.specs import alike
@@ -113,6 +115,16 @@ def test_a_cell_that_plays_otherwise_names_the_version_that_can_go_on(bandits, s
     assert reply.code == 1
     assert "bandits 0.1.0" in reply.err
     assert "bandits 0.1.0" in bandits("verify", "run").out
+
+
+def test_parameters_in_another_order_are_the_same_and_other_values_are_not():
+    def cells(parameters):
+        return pa.Table.from_pylist([{"cell": "c", "agent_parameters": parameters}])
+
+    recorded = cells('{"a": 1, "b": 2}')
+    assert contradictions(recorded, cells('{"b": 2, "a": 1}'), same_code=True) == {"c": []}
+    for changed in ('{"b": 1, "a": 2}', "no JSON"):
+        assert contradictions(cells(changed), recorded, same_code=True)["c"]
 
 
 def test_a_declaration_that_says_more_than_this_version_knows_is_refused(bandits, study):
