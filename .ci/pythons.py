@@ -18,6 +18,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 TESTS = [
+    "agents/test_formula.py",
     "scheduler/test_agenda.py",
     "scheduler/test_workers.py",
     "runs/test_bit_identity.py",

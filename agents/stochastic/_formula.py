@@ -32,6 +32,7 @@ import numbers
 import typing
 from collections.abc import Callable, Mapping
 from functools import cache, partial
+from types import FunctionType
 from typing import Any, overload
 
 import numpy as np
@@ -188,6 +189,13 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
     return type(formula.__name__, (FormulaPolicy,), body)
 
 
+def _by_position(formula: Formula) -> Formula:
+    """The same function without its ``*``: numba 0.61 gives parameters behind one the values of others."""
+    code = formula.__code__
+    code = code.replace(co_argcount=code.co_argcount + code.co_kwonlyargcount, co_kwonlyargcount=0)
+    return FunctionType(code, formula.__globals__, closure=formula.__closure__)
+
+
 def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, Any, Any]:
     """The loops around a formula: one writes every index, one finds the largest, and one learns."""
     constants = ["n_arms", "horizon", *own]
@@ -195,7 +203,8 @@ def _compose(formula: Formula, asks: list[str], own: list[str]) -> tuple[Any, An
     values |= {name: f"constants[{i}]" for i, name in enumerate(constants)}
     arguments = ", ".join(values[name] for name in (*asks, *own))
     # numba needs a call with the arguments in their order; the text holds nothing but the values above
-    index_of = inline(eval(f"lambda record, scale, constants, t, k, b: f({arguments})", {"f": inline(formula)}))
+    scope = {"f": inline(_by_position(formula))}
+    index_of = inline(eval(f"lambda record, scale, constants, t, k, b: f({arguments})", scope))
 
     @kernel
     def write(record: Record, scale: FloatArray, constants: Any, t: int, out: FloatArray) -> None:

@@ -78,6 +78,7 @@ def fingerprint(function: Any) -> str:
 
     def visit_code(code: CodeType, scope: dict[str, Any]) -> None:
         add(code.co_code, code.co_varnames, code.co_freevars, code.co_names, code.co_flags & _OF_ARGUMENTS)
+        add(code.co_argcount, code.co_kwonlyargcount)
         for constant in code.co_consts:
             if isinstance(constant, CodeType):
                 visit_code(constant, scope)

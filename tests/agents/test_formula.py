@@ -119,3 +119,15 @@ def test_a_class_may_ask_for_the_horizon_to_derive_a_parameter_of_its_formula():
         formula = staticmethod(lambda mean: mean)
 
     assert Mine.uses_horizon
+
+
+def test_each_parameter_of_a_formula_gets_its_own_value():
+    """Also with the oldest numba: `make pythons` runs this."""
+
+    @index_policy
+    def weighed(mean, pulls, t, *, a=2.0, b=3.0):
+        return mean + 10.0 * pulls + 100.0 * t + 1000.0 * a + 10_000.0 * b
+
+    index = np.empty((3, 2))
+    played(weighed, [(0, 1.0), (1, 0.0), (2, 1.0)]).index(4, index)
+    assert index[:, 0].tolist() == [32_411.0, 32_410.0, 32_411.0]

@@ -190,3 +190,7 @@ def test_a_profiler_finds_what_was_compiled_without_it():
     with cProfile.Profile():
         one_more(np.zeros(1))
     assert fingerprint(one_more) == before
+
+
+def test_the_key_tells_parameters_by_name_from_those_by_position():
+    assert fingerprint(lambda a, *, b: a - b) != fingerprint(lambda a, b: a - b)
