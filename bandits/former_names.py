@@ -56,6 +56,7 @@ RENAMED = {  # by module: the former name, and where it is today
     "results.arms": {"Arm": "results.trials.variants:Variant", "arms_of": "results.trials.variants:variants_of"},
     "results.cells": {"told_apart": "results.several_runs:as_one_run"},
     "results.claims": {"Answer": "results.trials.claims:Outcome", "answers": "results.trials.claims:outcomes_of"},
+    "results.identification": {"apart": "former_names:_apart"},
     "results.tables": {"as_text": "former_names:_as_text"},
     "scheduler.run_jobs": {"terminate_as_interrupt": "scheduler.processes:terminate_as_interrupt"},
     "scheduler.jobs": {"CellJob": "scheduler.jobs:Job"},
@@ -112,6 +113,13 @@ def _with_former_arguments(function: FunctionType) -> Any:
         return function(*values, **{today.get(name, name): value for name, value in named.items()})
 
     return call if today else function
+
+
+def _apart(log: Any, summary: Any) -> Any:
+    from .results.identification import answer_tables, answering, answers
+
+    cells = [facts.cell for facts in answering(log)]
+    return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]
 
 
 def _as_text(table: Any) -> str:

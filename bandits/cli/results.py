@@ -96,6 +96,7 @@ def show(
     Example: bandits show results/quickstart-20260101T000000Z
     """
     from ..results.log import Log
+    from ..results.summaries import summary_rows
     from .tables import print_judged, print_pivot, print_summary
 
     opened = selection.of(selection.load(runs))
@@ -122,18 +123,18 @@ def show(
         raise BadParameter("--best works only with neural runs; 'bandits compare' shows the best agent")
     if best is not None and column is not None:
         raise BadParameter("--column does not work with --best METRIC, which shows that metric")
-    if best is not None:
-        summary = opened.best(best, names_in([by]) if by else (), at)
-    elif isinstance(opened, Log):
-        summary = opened.summary(at, column=column)
+    if isinstance(opened, Log):
+        summary = rows = summary_rows(opened, at, column=opened.column(column))
     else:
-        summary = opened.summary(at, metric=column)
+        for_each = names_in([by]) if by else ()
+        summary = opened.summary(at, metric=column) if best is None else opened.best(best, for_each, at)
+        rows = summary.to_dict("records")
     _name_damaged(opened)
     if as_json:
-        print_json(summary.to_dict("records"))
+        print_json(rows)
     else:
         print_summary(opened, summary, column)
-        if not summary["replications"].any():
+        if not any(row["replications"] for row in rows):
             remark(f"note: {opened.why_empty()}")
 
 

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
 
-from ..results.identification import apart
 from ..results.log import Log
-from ..results.tables import pivot_tables, summary_notes, summary_tables
+from ..results.tables import pivot_tables, tables_and_notes
 from ..results.trials.summaries import ranked
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
 from ..text.labels import tell_apart, wrapped
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
-from ..text.tables import print_table
+from ..text.tables import print_parts, print_table
 from ..text.terminal import say
 from ..text.wording import count, one_line
 
@@ -43,20 +42,15 @@ __all__ = [
 ]
 
 
-def print_summary(opened: Log | NeuralLog, summary: pd.DataFrame, column: str | None = None) -> None:
+def print_summary(opened: Log | NeuralLog, summary: Any, column: str | None = None) -> None:
     """Mean regret, or another column: a table for each environment, the best agent first. Of a neural run: metrics."""
-    if not isinstance(opened, Log):
+    if isinstance(opened, Log):
+        tables, notes = tables_and_notes(opened, summary, opened.column(column))
+        print_parts([*tables, *notes])
+    else:
         variants = opened.variants()
-        print_metrics(
-            summary, ranked(opened, variants), [name for variant in variants for name in variant.first.headline]
-        )
-        return
-    column = opened.column(column)
-    best_arm_tables, summary = apart(opened, summary) if column == "regret" else ([], summary)
-    for table in [*best_arm_tables, *summary_tables(summary, column)]:
-        print_table(table.title, table.columns, table.rows)
-    for note in summary_notes(summary, opened.cells):
-        say(note)
+        headline = [name for variant in variants for name in variant.first.headline]
+        print_metrics(summary, ranked(opened, variants), headline)
 
 
 def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:

@@ -17,7 +17,7 @@ from .records import Records
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["answer_tables", "answering", "answers", "apart"]
+__all__ = ["answer_tables", "answering", "answers"]
 
 
 def answering(log: Records, cells: Sequence[CellFacts] | None = None) -> list[CellFacts]:
@@ -96,9 +96,3 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
         ]
         tables.append(TextTable(title, columns, body))
     return tables
-
-
-def apart(log: Records, summary: pd.DataFrame) -> tuple[list[TextTable], pd.DataFrame]:
-    """Tables of the agents that give answers, and the summary of all others, whose regret is what counts."""
-    cells = [facts.cell for facts in answering(log)]
-    return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]

@@ -34,7 +34,7 @@ from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
 from .several_runs import as_one_run
-from .tables import as_html, summary_notes, summary_tables
+from .tables import as_html, tables_and_notes
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -85,11 +85,11 @@ class Log(Records):
         if sum(facts.replications // facts.block * facts.checkpoints.size for facts in self.cells) > MOST_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
         try:
-            summary = self.summary().assign(run_steps_per_s=float("nan"))  # a glance is at results, not at speed
+            rows = summaries.summary_rows(self, column=self.column())
         except BanditsError as error:
             return [], [str(error)]
-        best_arm, summary = identification.apart(self, summary)
-        tables, notes = [*best_arm, *summary_tables(summary, self.column())], summary_notes(summary, self.cells)
+        rows = [row | {"run_steps_per_s": float("nan")} for row in rows]  # a glance is at results, not at speed
+        tables, notes = tables_and_notes(self, rows, self.column())
         more = [f"{len(tables) - MOST_TABLES} more environments: see summary()."] if len(tables) > MOST_TABLES else []
         return tables[:MOST_TABLES], [*more, *notes]
 

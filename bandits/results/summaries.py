@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-__all__ = ["SENT", "allocation", "bound", "frame", "pareto", "slope", "summary", "why_uncounted"]
+__all__ = ["SENT", "allocation", "bound", "frame", "pareto", "slope", "summary", "summary_rows", "why_uncounted"]
 
 NAN = float("nan")
 SENT = ("messages", "bits")  # log columns that count only what goes through the network
@@ -68,8 +68,17 @@ def summary(
     Raises:
         NotLogged: No agent logged the column.
     """
-    rows, failures = [], log.failures
     column = log.column(column)
+    rows = summary_rows(log, at, level, method, column=column)
+    after = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
+    return frame(rows, list(rows[0]) if rows else f"cell environment agent t replications {column} {after}")
+
+
+def summary_rows(
+    log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str
+) -> list[dict[str, Any]]:
+    """The rows of `summary`, without pandas."""
+    rows, failures = [], log.failures
     for facts in log.cells:
         t = facts.checkpoint(at)
         values, interval = _mean(log, facts, column, t, level, method)
@@ -89,14 +98,10 @@ def summary(
                 "bound_name": None if known is None else known.name,
                 **_over_bound(interval, bound),
                 "run_steps_per_s": facts.horizon / facts.seconds,
-                "failure": failures[facts.cell][1] if facts.cell in failures else None,
             }
+            | ({"failure": failures.get(facts.cell, (None, None))[1]} if failures else {})
         )
-    before, after = (
-        "cell environment agent t replications",
-        "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s",
-    )
-    return frame(rows, [*before.split(), column, *after.split(), *(["failure"] if failures else [])])
+    return rows
 
 
 def _mean(

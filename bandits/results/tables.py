@@ -2,63 +2,76 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
+from math import isnan
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ..errors import UnknownName
 from ..registry import lookup
-from ..statistics.comparison import LARGER_IS_BETTER
+from ..statistics.comparison import cost_sign
 from ..text.html import Html, html, joined
 from ..text.numbers import interval, number
 from ..text.tables import TextTable
 from ..text.wording import count
 from .cells import CellFacts
+from .grouping import grouped
+from .identification import answer_tables, answering, answers
+from .records import Records
 
 if TYPE_CHECKING:
     import pandas as pd
 
 __all__ = [
+    "Summary",
     "as_html",
     "environment_notes",
     "pivot_tables",
     "summary_notes",
     "summary_tables",
+    "tables_and_notes",
     "too_good",
 ]
 
-
-def summary_tables(summary: pd.DataFrame, column: str = "regret") -> list[TextTable]:
-    """`Log.summary` as one table for each environment and number of rounds, the best agent first.
-
-    Args:
-        summary: The summary.
-        column: The log column that it summarises.
-    """
-    return [
-        _of_environment(str(environment), rows, column)
-        for (environment, _), rows in summary.groupby(["environment", "t"], sort=False)
-    ]
+Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
+"""`Log.summary`, or its rows: to import pandas takes as long as to read a million replications."""
 
 
-def _of_environment(environment: str, rows: pd.DataFrame, column: str) -> TextTable:
-    t, n = int(rows["t"].iloc[0]), int(rows["replications"].max())
-    rows = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
+def _rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
+    return summary if isinstance(summary, Sequence) else summary.to_dict("records")
+
+
+def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
+    """All that is said of a summary. Agents that look for the best arm are listed by samples, not by their regret."""
+    stopped = {facts.cell for facts in answering(log)} if column == "regret" else set()
+    rows = [row for row in _rows(summary) if row["cell"] not in stopped]
+    best_arm = answer_tables(answers(log)) if stopped else []
+    return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
+
+
+def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
+    """The summary of a log column as one table for each environment and number of rounds, the best agent first."""
+    groups = grouped(_rows(summary), lambda row: (row["environment"], row["t"]))
+    return [_of_environment(rows, column) for rows in groups.values()]
+
+
+def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
+    rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
+    best, n = rows[0], max(row["replications"] for row in rows)
     names = [
-        row.agent if row.replications == n else f"{row.agent} ({row.replications} of {count(n, 'replication')})"
-        for row in rows.itertuples()
+        row["agent"] + f" ({row['replications']} of {count(n, 'replication')})" * (row["replications"] < n)
+        for row in rows
     ]
     columns = {
         "agent": names,
-        f"mean {column.replace('_', ' ')}": [number(value) for value in rows[column]],
-        "95 % interval": list(map(interval, rows["low"], rows["high"])),
+        f"mean {column.replace('_', ' ')}": [number(row[column]) for row in rows],
+        "95 % interval": [interval(row["low"], row["high"]) for row in rows],
     }
-    bound = ""
-    if rows["bound"].notna().any():
-        bound = f"; {rows['bound_name'].iloc[0]}: {number(float(rows['bound'].iloc[0]))}"
-        columns["ratio to bound"] = [number(value, 3) for value in rows["ratio"]]
-    if rows["run_steps_per_s"].notna().any():
-        columns["M rounds/s"] = [number(value / 1e6, 3) for value in rows["run_steps_per_s"]]
-    title = f"{environment}   T = {t:,}, {count(n, 'replication')}{bound}"
+    title = f"{best['environment']}   T = {best['t']:,}, {count(n, 'replication')}"
+    if bounded := [row for row in rows if not isnan(row["bound"])]:
+        title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
+        columns["ratio to bound"] = [number(row["ratio"], 3) for row in rows]
+    if not all(isnan(row["run_steps_per_s"]) for row in rows):
+        columns["M rounds/s"] = [number(row["run_steps_per_s"] / 1e6, 3) for row in rows]
     return TextTable.of(title, columns)
 
 
@@ -74,10 +87,11 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
     ]
 
 
-def summary_notes(summary: pd.DataFrame, cells: Sequence[CellFacts]) -> list[str]:
+def summary_notes(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
     """What to know when reading the summary: what the intervals mean, and agents whose regret is too good."""
-    bounded = " The bound is asymptotic: at finite T, regret can be lower." * bool(summary["bound"].notna().any())
-    line = f"Intervals are for the mean over replications (Student's t).{bounded}"
+    line = "Intervals are for the mean over replications (Student's t)."
+    if not all(isnan(row["bound"]) for row in _rows(summary)):
+        line += " The bound is asymptotic: at finite T, regret can be lower."
     return [line, *environment_notes(cells), *too_good(summary, cells)]
 
 
@@ -86,11 +100,9 @@ def environment_notes(cells: Sequence[CellFacts]) -> list[str]:
     return list(dict.fromkeys(facts.note for facts in cells if facts.note))
 
 
-def too_good(summary: pd.DataFrame, cells: Sequence[CellFacts]) -> list[str]:
+def too_good(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
     """A line about agents that only ever played the best arm, oracles aside, where there was a worse one."""
-    if "regret" not in summary:
-        return []
-    perfect = set(summary[(summary["regret"] == 0) & (summary["bound"] != 0)]["cell"])
+    perfect = {row["cell"] for row in _rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
     agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
     line = (
         f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "

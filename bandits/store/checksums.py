@@ -45,6 +45,8 @@ def in_one_piece(values: pa.Array | pa.ChunkedArray) -> pa.Array:
 
 def as_numpy(values: pa.Array) -> Any:
     """The values of an array; `to_numpy` would import pandas first, in every worker."""
+    if not values.null_count and pa.types.is_boolean(values.type):
+        return np.from_dlpack(values.cast(pa.uint8())).view(bool)
     if not values.null_count and (pa.types.is_integer(values.type) or pa.types.is_floating(values.type)):
         return np.from_dlpack(values)
     return np.ascontiguousarray(values.to_numpy(zero_copy_only=False))
@@ -54,7 +56,7 @@ def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
     """Checksum of numbers, texts or lists of them, with the type of what numpy makes of them."""
     values = in_one_piece(values)
     if values.null_count:
-        start = crc32(values.is_null().to_numpy(zero_copy_only=False), start)
+        start = crc32(as_numpy(values.is_null()), start)
         values = values.drop_null()
     if pa.types.is_nested(values.type):
         return column_crc32(values.flatten(), column_crc32(pc.list_value_length(values), start))

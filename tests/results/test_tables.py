@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 
 import numpy as np
 import pytest
@@ -12,6 +14,7 @@ from bandits.environments.stochastic.bernoulli import Bernoulli
 from bandits.errors import BadParameter, NotLogged, PlayError
 from bandits.numerics.arrays import FloatArray
 from bandits.results import log as log_module
+from bandits.results.tables import summary_tables
 from bandits.runs import start
 from bandits.runs.in_process import play_here
 from bandits.scheduler.settings import Settings
@@ -194,3 +197,21 @@ def test_a_figure_shows_itself_once(log):
     assert not pyplot.get_fignums(), "pyplot would show it again"
     means = log.curve(log.cells[0], "reward").mean
     assert np.array_equal(figure.axes[0].lines[0].get_ydata(), means)
+
+
+def test_a_table_lists_the_best_agent_first_and_one_without_results_last(log):
+    summary = log.summary(column="reward").head(3).assign(environment="e", agent=["a", "b", "c"], reward=[np.nan, 1, 2])
+    (table,) = summary_tables(summary, "reward")
+    assert [name for name, *_ in table.rows] == ["c", "b", "a"]
+
+
+def test_the_title_has_the_bound_also_where_the_best_agent_has_none(log):
+    summary = log.summary().head(2).assign(environment="e", regret=[1, 2], bound=[np.nan, 7.5], bound_name=[None, "B"])
+    assert summary_tables(summary)[0].title.endswith("B: 7.500")
+
+
+def test_show_needs_no_pandas(study):
+    code = "import atexit, sys, bandits.cli; atexit.register(lambda: print(*sys.modules)); bandits.cli.main()"
+    done = subprocess.run([sys.executable, "-c", code, "show", study], capture_output=True, text=True, check=True)
+    assert "mean regret" in done.stdout
+    assert not {"pandas", "numba", "matplotlib"} & set(done.stdout.splitlines()[-1].split())
