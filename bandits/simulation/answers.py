@@ -39,6 +39,8 @@ class Answers:
     def __init__(self, agent: Agent, environment: Environment, size: int) -> None:
         self._ask = method(agent, "answer")
         self._best, self._gap = method(environment, "best_action"), method(environment, "gap_of")
+        if environment.problem.n_places is not None:  # the best list does not say which arm is best
+            self._best = None
         self._n_arms = environment.problem.n_arms
         self._answers, self._samples = np.full(size, -1), np.zeros(size, dtype=np.int64)
         self._playing, self._left = np.ones(size), size

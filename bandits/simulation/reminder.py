@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import reduce
 from typing import Any
 
 import numpy as np
@@ -31,6 +32,8 @@ class Reminder:
         self._played_arm_only, self._names = can.remembers_played_arm_only, can.remembers
         if self._names is None and problem.context is None:
             self._names = ()
+        paths = (name.split(".") for name in self._names or ())  # a wrapper names those of the agent in it
+        self._where = [(reduce(getattr, holders, agent), name) for *holders, name in paths]
 
     @property
     def needed(self) -> bool:
@@ -46,7 +49,7 @@ class Reminder:
         """
         if self._names is None:
             return [context]
-        notes = [getattr(self._agent, name) for name in self._names]
+        notes = [getattr(holder, name) for holder, name in self._where]
         return notes if action is None or not self._played_arm_only else [self._of_arm(note, action) for note in notes]
 
     def _of_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
@@ -61,6 +64,6 @@ class Reminder:
         if self._names is None:
             self._agent.act(t, notes[0])
             return notes[1:]
-        for name, note in zip(self._names, notes, strict=False):
-            setattr(self._agent, name, note)
+        for (holder, name), note in zip(self._where, notes, strict=False):
+            setattr(holder, name, note)
         return notes[len(self._names) :]
