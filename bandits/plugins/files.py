@@ -6,9 +6,13 @@ were read, so that a worker without our disk can load the plug-in, too.
 
 from __future__ import annotations
 
+import atexit
 import hashlib
 import importlib.util
+import os
+import platform
 import re
+import shutil
 import sys
 import tempfile
 import traceback
@@ -22,7 +26,10 @@ from ..errors import PluginError, in_one_line
 from ..registry import PLUGIN_MODULE
 from .sources import Source, local_sources
 
-__all__ = ["Plugin", "load_plugin", "make_importable", "plugins"]
+__all__ = ["Plugin", "load_plugin", "make_importable", "plugins", "remove_copies"]
+
+# Machines may share a temporary folder, and none knows the processes of another.
+_COPIES = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdigest()[:8]}-"
 
 
 @dataclass(frozen=True)
@@ -112,13 +119,33 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
         for source in sources:
             _import_from(source.folder)
         return None
-    folder = Path(tempfile.mkdtemp(prefix="bandits-plugin-"))
+    remove_copies()
+    folder = Path(tempfile.mkdtemp(prefix=f"{_COPIES}{os.getpid()}-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
     for source in sources:
         copy = folder / source.name
         copy.parent.mkdir(parents=True, exist_ok=True)
         copy.write_bytes(source.text)
     sys.path.insert(0, str(folder))
     return folder
+
+
+def remove_copies(ended: int | None = None) -> None:
+    """Remove the copies of processes that were killed, as workers are; ``ended`` is one that is known to be gone."""
+    for folder in Path(tempfile.gettempdir()).glob(f"{_COPIES}*"):
+        with suppress(OSError, ValueError, OverflowError):  # it is another user's, or no copy
+            owner = int(folder.name.removeprefix(_COPIES).partition("-")[0])
+            if owner == ended or _has_ended(owner):
+                shutil.rmtree(folder)
+
+
+def _has_ended(process: int) -> bool:
+    try:
+        if sys.platform != "win32":  # there asking would end it
+            os.kill(process, 0)
+    except ProcessLookupError:
+        return True
+    return False
 
 
 def _is_here(source: Source) -> bool:

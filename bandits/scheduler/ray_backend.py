@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 import signal
 import socket
 import sys
@@ -19,6 +20,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
+from pathlib import Path
 from pickle import PickleBuffer
 from typing import Any
 
@@ -164,8 +166,9 @@ def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -
             send(_failure(ray, error, task, since))
 
     os.chdir(next(iter(_homes[1:]), os.sep))  # Ray looks for modules in this folder, which may be a run from anybody
+    own_folder = None
     try:
-        _start(ray, address, workers)
+        own_folder = _start(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver's business, too: it closes the connection
         # A worker lives on after its task, so that it loads models once. It is not used for other code of a user, of
         # which it would have modules already: each such code has workers of its own.
@@ -196,6 +199,16 @@ def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -
     finally:
         sender.shutdown()  # it may still read rows in the memory of Ray
         ray.shutdown()
+        if own_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
+            _remove_session(Path(own_folder))
+
+
+def _remove_session(folder: Path) -> None:
+    """Remove the logs of a Ray, and the link to them: Ray would not replace one that leads nowhere."""
+    with suppress(OSError):
+        if (latest := folder.with_name("session_latest")).resolve() == folder.resolve():
+            latest.unlink()
+    shutil.rmtree(folder, ignore_errors=True)
 
 
 def execute_on_node(task: Task, code: UserCode, version: str) -> tuple[Result | BackendLost, PickleBuffer | None]:
@@ -221,16 +234,17 @@ def leave_out_api_server() -> None:
         import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
 
 
-def _start(ray: Any, address: str | None, workers: int) -> None:
+def _start(ray: Any, address: str | None, workers: int) -> str | None:
+    """Join a cluster, or start Ray here and return the temporary folder of its logs."""
     quietly = {"log_to_driver": False, "logging_level": "ERROR"}
     try:
         if address is not None:
             use_token(address)
             ray.init(address=address, **quietly)
-        else:
-            leave_out_api_server()
-            size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
-            ray.init(address="local", include_dashboard=False, **size, **quietly)
+            return None
+        leave_out_api_server()
+        size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
+        return str(ray.init(address="local", include_dashboard=False, **size, **quietly).address_info["session_dir"])
     except (ValueError, RuntimeError, OSError, ImportError) as error:
         why = str(error).splitlines()[0]
         if address is None:

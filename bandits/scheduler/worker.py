@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import is_library, location_in
+from ..plugins.files import remove_copies
 from ..plugins.user_code import UserCode
 from .calls import Call
 from .processes import PRELOADED, start_process
@@ -82,6 +83,7 @@ class Worker:
         self._process.join()
         self.connection.close()
         self._crash_pipe.close()
+        remove_copies(self._process.pid)
 
 
 class IdleWorkers:

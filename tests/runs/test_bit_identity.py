@@ -7,6 +7,7 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import numpy as np
 import psutil
@@ -69,10 +70,13 @@ def test_any_number_of_processes_gives_the_same_bits(reference, tmp_path, worker
     assert_same_logs(reference, tmp_path / "run")
 
 
-def test_ray_gives_the_same_bits(reference, tmp_path):
+def test_ray_gives_the_same_bits(reference, tmp_path, monkeypatch):
     """A real Ray runtime, started and stopped by the program; meanwhile no other machine can reach it."""
     heard = Listening()
-    assert start(EXPERIMENT, tmp_path / "run", Settings("ray", workers=2), heard).failures == []
+    with TemporaryDirectory(prefix="ray") as logs:  # a short name: sockets lie there
+        monkeypatch.setenv("RAY_TMPDIR", logs)
+        assert start(EXPERIMENT, tmp_path / "run", Settings("ray", workers=2), heard).failures == []
+        assert not list(Path(logs, "ray").iterdir()), "it leaves nothing behind"
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "ray"
     assert_same_logs(reference, tmp_path / "run")
     assert heard.addresses == {"127.0.0.1"}
