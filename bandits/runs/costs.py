@@ -29,6 +29,7 @@ MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand 
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
 START_S = 1.0  # until worker processes play
 CELL_S = 0.007  # to plan a cell, and to write its file
+FILE_BYTES = 1800  # of a file of the log, beside its rows
 ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
 
 
@@ -87,6 +88,9 @@ def predict(
     serial = choose_backend(settings, seconds) == "serial"
     workers = 1 if serial else settings.worker_count
     tasks, longest = _tasks(work, seconds, workers)
+    warm_ups = [estimates[i].warm_up for i in chosen]  # in each process that plays the environment
+    seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(experiment.environments)))
+    longest += max(warm_ups)
     return Costs(
         cells=len(cells),
         measured=len(chosen),
@@ -95,7 +99,7 @@ def predict(
         wall_s=seconds if serial else START_S + _wall(seconds, longest, workers),
         workers=workers,
         tasks=tasks,
-        log_bytes=round(sum(len(share) * estimate.size for _, share, estimate in work)),
+        log_bytes=tasks * FILE_BYTES + round(sum(len(share) * estimate.size for _, share, estimate in work)),
     )
 
 

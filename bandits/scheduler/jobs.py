@@ -120,6 +120,8 @@ class Estimate:
         grain: Tasks begin and end at multiples of this many replications, but for the first and the last.
         measured: Whether the seconds were measured. A guess sets no limit to the time of a task.
         once: Seconds that measuring the job takes. Only a dry run fills this in.
+        warm_up: Seconds that a process spends once on what the environment keeps for all agents. Only a dry run fills
+            this in.
         size: Bytes that the log of a replication takes on disk. Only a dry run fills this in.
     """
 
@@ -130,6 +132,7 @@ class Estimate:
     grain: int = 1
     measured: bool = True
     once: float = 0.0
+    warm_up: float = 0.0
     size: float = 0.0
 
 

@@ -26,6 +26,7 @@ from typing import Any, Literal
 import numpy as np
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
+from ..protocol import method
 from ..registry import find, lookup
 from ..text.wording import shortened
 from .arrivals import Arrivals
@@ -105,6 +106,11 @@ class Spec:
     def built_in(self) -> bool:
         """True if it comes with the package; False if it comes from a plug-in, script or notebook."""
         return lookup(self.kind, self.name).origin.startswith("bandits.")
+
+    @property
+    def gives_answers(self) -> bool:
+        """Whether it is an agent that stops when it knows the best arm."""
+        return method(lookup(self.kind, self.name).target, "answer") is not None
 
     @property
     def label(self) -> str:

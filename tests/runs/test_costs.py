@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
-from bandits import Experiment, agent, environment
+from bandits import Experiment, agent, environment, register_agent, register_environment
+from bandits.environments.stochastic.bernoulli import Bernoulli
 from bandits.runs import costs, start
 from bandits.scheduler.settings import Settings
+from bandits.simulation import job
 
 STUDY = Experiment(
     name="coins",
@@ -64,3 +68,56 @@ def test_a_dry_run_writes_nothing(bandits, tmp_path):
 def test_an_agent_that_stops_costs_the_same_however_far_away_the_horizon_is():
     stops = STUDY.replace(agents=[agent("lucb")], environments=[environment("bernoulli", means=[0.9, 0.1])])
     assert costs.predict(stops.replace(horizon=10**9), ONE).core_seconds < 1000  # to the horizon: half a day
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """The time of jobs, which passes only where a test adds to ``now``; agents of the test play in this process."""
+    clock = SimpleNamespace(now=0.0)
+    clock.process_time = lambda: clock.now
+    monkeypatch.setattr(job, "time", clock)
+    monkeypatch.setattr("bandits.scheduler.apart.user_code", lambda: None)
+    return clock
+
+
+@pytest.mark.parametrize("rests", [True, False], ids=["stopped lanes cost nothing", "all lanes cost"])
+def test_an_agent_that_stops_costs_what_it_spends_until_the_last_answer(clock, rests):
+    @register_agent("stopping")
+    class Stopping:
+        def __init__(self, problem, streams):
+            self.needs, self.t = 200 - 300 * np.log(streams.agent.uniform(1)), 0
+
+        def act(self, t, context=None):
+            self.t = t
+            clock.now += 2e-5 + 5e-6 * ((self.needs > t).sum() if rests else self.needs.size)
+            return np.zeros(self.needs.size, dtype=np.int64)
+
+        def update(self, t, action, feedback):
+            pass
+
+        def answer(self):
+            return np.where(self.needs > self.t, -1, 0)
+
+    (cell,) = STUDY.replace(agents=[agent("stopping")], horizon=10**6).cells()
+    predicted = job.SimulationJob(cell).estimate(1.0).seconds * 400
+    clock.now = 0.0
+    job.SimulationJob(cell)._play(0, 400, cell.checkpoints)
+    assert 1 / 1.5 < predicted / clock.now < 1.5
+
+
+@pytest.mark.parametrize("workers", [1, 2])
+def test_what_an_environment_computes_once_counts_once_in_each_process(clock, workers):
+    """It takes 10 seconds for its table, and then 5 milliseconds for each of many batches."""
+    table = set()
+
+    @register_environment("tabled")
+    class Tabled(Bernoulli):
+        def step(self, t, action):
+            clock.now += 1e-5 if t in table else 0.02
+            table.add(t)
+            return super().step(t, action)
+
+    study = STUDY.replace(environments=[environment("tabled", means=[0.9, 0.8])], horizon=500, replications=10_000)
+    predicted = costs.predict(study, Settings("pool", workers))
+    assert 1 / 1.5 < predicted.core_seconds / (10 * workers) < 1.5
+    assert 1 / 1.5 < predicted.wall_s / (10 + costs.START_S) < 1.5
