@@ -125,8 +125,7 @@ def run(
     if stopping.until_separated:
         from ..runs.until_separated import StoppingRule, start_until_separated
 
-        alpha, margin = (0.05 if stopping.alpha is None else stopping.alpha), stopping.margin or 0.0
-        rule = StoppingRule.of(declared.replications, stopping.max_replications, alpha, margin)
+        rule = StoppingRule.of(declared.replications, stopping.max_replications, stopping.alpha, stopping.margin)
         finished = start_until_separated(declared, rule, out, settings, partial(display.progress, declared), batch)
     else:
         finished = start(declared, out, settings, display.progress(declared), batch)

@@ -14,14 +14,13 @@ from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one
 from ..plugins.trust import load_plugins_of
 from ..scheduler.apart import Apart
 from ..scheduler.declaration import Declaration
-from ..scheduler.jobs import AnyCell, Job
+from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
-from ..scheduler.settings import Settings
 from ..simulation.specs import Spec, SpecKind
 from ..store.run_folder import RunFolder
 from ..version import __version__
 
-__all__ = ["Planned", "begun_by", "jobs_of", "planned", "read_declaration", "reopen"]
+__all__ = ["Planned", "begun_by", "planned", "read_declaration", "reopen"]
 
 
 @dataclass(frozen=True)
@@ -151,8 +150,3 @@ def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:
         for row in rows:
             if row[f"{kind}_name"] == spec.name and row[kind] in (spec.label, spec.full_label):
                 entry["defaults"] = {name: v for name, v in json.loads(row[column]).items() if name not in spec.given}
-
-
-def jobs_of(experiment: Declaration, cells: Sequence[AnyCell], settings: Settings) -> dict[str, Job]:
-    """The job of each cell, by its key."""
-    return {job.key: job for job in experiment.jobs(cells, settings, None)}

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import BadParameter, RunFolderError
-from ..protocol import Traits, method
+from ..protocol import Traits
 from ..registry import lookup
 from ..results.cells import CellFacts
 from ..results.log import load_regret
@@ -66,10 +66,10 @@ class StoppingRule:
             )
 
     @classmethod
-    def of(cls, replications: int, most: int | None, alpha: float, margin: float) -> StoppingRule:
-        """The rule for an experiment of so many replications."""
-        first = max(replications, LEAST_REPLICATIONS)
-        return cls(first, first * GROWTH if most is None else most, alpha, margin)
+    def of(cls, replications: int, most: int | None, alpha: float | None, margin: float | None) -> StoppingRule:
+        """The rule for an experiment of so many replications; None stands for the default."""
+        first, alpha = max(replications, LEAST_REPLICATIONS), cls.alpha if alpha is None else alpha
+        return cls(first, first * GROWTH if most is None else most, alpha, margin or 0.0)
 
 
 def start_until_separated(
@@ -128,8 +128,7 @@ def continue_until_separated(
                 )
         rule = rule if most is None else replace(rule, most=most)
     else:
-        rule = StoppingRule.of(experiment.replications, most, 0.05 if alpha is None else alpha, margin or 0.0)
-        rule = _fitted(rule, experiment)
+        rule = _fitted(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
     _record(run.place, rule, known["looks"] if known else [])
     return _go_on(run, rule, settings, progress, batch, begun)
@@ -187,8 +186,7 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
             )
     if max(Counter(spec.full_label for spec in environments).values()) < 2:
         raise BadParameter("--until-separated compares agents: no environment of this experiment has two of them")
-    all_stop = all(method(lookup("agent", spec.name).target, "answer") for spec in experiment.agents)
-    return replace(rule, column="samples" if all_stop else "regret")
+    return replace(rule, column="samples" if all(spec.gives_answers for spec in experiment.agents) else "regret")
 
 
 def _record(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:

@@ -16,7 +16,7 @@ from ..scheduler.settings import Settings
 from ..store.run_folder import Part, RunFolder
 from ..version import __version__
 from .continuity import continued
-from .declarations import begun_by, jobs_of, planned, reopen
+from .declarations import begun_by, planned, reopen
 from .provenance import plays_on
 
 __all__ = ["Finding", "verify"]
@@ -80,7 +80,7 @@ def verify(
     with Apart(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)
-        jobs = jobs_of(experiment, cells, settings)
+        jobs = {job.key: job for job in experiment.jobs(cells, settings, None)}
         for key, (label, why) in others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])

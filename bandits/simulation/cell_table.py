@@ -80,19 +80,15 @@ def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> li
             f"expected ({environment.problem.n_arms},): plays per ln t of each arm"
         )
     # none where every replication has an instance of its own, nor for an agent that stops and loses nothing more
-    if bound is None or share is None or bound.constants.ndim > 1 or _gives_answers(cell):
+    if bound is None or share is None or bound.constants.ndim > 1 or cell.agent.gives_answers:
         return []
     more = more_bounds() if (more_bounds := method(environment, "more_bounds")) else []
     return [_where_rewards_are_lost(each, share) for each in (bound, *more)]
 
 
-def _gives_answers(cell: Cell) -> bool:
-    return method(lookup("agent", cell.agent.name).target, "answer") is not None
-
-
 def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
     """Why means over replications would not do."""
-    if _gives_answers(cell):
+    if cell.agent.gives_answers:
         return "the answers of an agent have no mean"
     if "learners" in cell.extras:
         return "it logs each learner"
@@ -108,7 +104,7 @@ def _where_rewards_are_lost(bound: Bound, share: float) -> Bound:
 def _fewest_samples(cell: Cell, environment: Any, share: float | None) -> float | None:
     """Lower bound for an agent that names the best arm with an error of ``delta``, where the environment knows one."""
     delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
-    if delta is None or epsilon or share is None or not _gives_answers(cell):
+    if delta is None or epsilon or share is None or not cell.agent.gives_answers:
         return None
     fewest = find(delta) if (find := method(environment, "fewest_samples")) else None
     return None if fewest is None or fewest == math.inf else float(fewest / share)
