@@ -167,6 +167,10 @@ CHECKS = (*FOR_VARIANTS, assert_only_looks_at_what_it_is_lent, assert_regret_and
 
 
 def keeps(cell: Cell, *checks):
-    expected = valid_actions(cell)
-    for check in checks:
-        check(cell, expected)
+    try:
+        expected = valid_actions(cell)
+        for check in checks:
+            check(cell, expected)
+    except Exception as error:
+        error.add_note(cell.label)
+        raise

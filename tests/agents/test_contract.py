@@ -3,6 +3,8 @@
 Agents are played as declared (or on each of their ``examples``), and once with every other value of each parameter
 that is a choice. The rules of every round, in `agent_rules`, are checked once on each kind of problem, and on each
 environment by some agent. All other pairs must play valid arms, the same in any batch.
+
+The tests find out who plays where, not the collection: that compiles kernels, and every process of pytest collects.
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ import inspect
 import itertools
 import math
 import typing
+from functools import cache
 
 import numpy as np
 import pytest
@@ -97,9 +100,6 @@ def has_one_arm(env: Spec) -> bool:
     return problem.n_arms == (1 if problem.budgets is None else 2)
 
 
-SINGLE = [env for env in (*EXTREMES, *ENVIRONMENTS) if has_one_arm(env)]
-
-
 def can_play(cell: Cell, declines: tuple[type[Exception], ...] = (UnsupportedProblem,)) -> bool:
     """False if the agent declines; one that breaks in another way counts as playing, so that the tests show it."""
     env, learns_from = offered(cell.environment), registry.lookup("agent", cell.agent.name).abilities.learns_from
@@ -136,14 +136,10 @@ def shows_context(env: Spec) -> bool:
     return offered(env).problem.context is not None
 
 
-PLAIN = [env for env in ENVIRONMENTS if not shows_context(env)]
-CONTEXTUAL = [env for env in ENVIRONMENTS if shows_context(env)]
-
-
 def cells_of(spec: Spec, declines: tuple[type[Exception], ...] = (UnsupportedProblem,)) -> list[Cell]:
     """Where the agent plays; if that is also without a context, then of those with one only the first."""
-    plain = [c for env in PLAIN if can_play(c := cell_of(env, spec), declines)]
-    contextual = (c for env in CONTEXTUAL if can_play(c := cell_of(env, spec), declines))
+    plain = [c for env in ENVIRONMENTS if not shows_context(env) and can_play(c := cell_of(env, spec), declines)]
+    contextual = (c for env in ENVIRONMENTS if shows_context(env) and can_play(c := cell_of(env, spec), declines))
     return [*plain, *itertools.islice(contextual, 1 if plain else None)]
 
 
@@ -160,18 +156,15 @@ def one_of_each(cells: list[Cell]) -> list[Cell]:
     return list({kind_of(cell.environment): cell for cell in reversed(cells)}.values())
 
 
-PLAYED = [cells_of(spec) for entry in AGENTS for spec in declared(entry)]
-PAIRS = [cell for cells in PLAYED for cell in cells]
-FIRST = [cell for cells in PLAYED for cell in one_of_each(cells)]
-LEFT = {cell.environment.name for cell in PAIRS} - {cell.environment.name for cell in FIRST}
-FIRST += [next(cell for cell in PAIRS if cell.environment.name == name) for name in sorted(LEFT)]
-VARIANTS = [
-    c
-    for e in AGENTS
-    for a in declared(e)
-    for other in choices(a)
-    for c in one_of_each(cells_of(other, (UnsupportedProblem, BadParameter)))  # some go with another parameter
-]
+@cache
+def played(name: str) -> list[list[Cell]]:
+    """Where an agent plays: a list for each way in which it is declared."""
+    return [cells_of(spec) for spec in declared(registry.lookup("agent", name))]
+
+
+def firsts(entry: Entry) -> list[Cell]:
+    return [cell for cells in played(entry.name) for cell in one_of_each(cells)]
+
 
 every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
 
@@ -220,17 +213,15 @@ def test_a_parameter_of_the_wrong_type_is_refused_by_name(entry: Entry):
 def test_nan_is_refused_wherever_a_number_is_expected(entry: Entry):
     """By the type check or by the constructor: a cell with NaN in its key is never played."""
     hints = typing.get_type_hints(entry.target.__init__)
-    for spec in declared(entry):
-        env = next(cell.environment for cell in PAIRS if cell.agent == spec)
+    for first, *_ in played(entry.name):
         for name in (p.name for p in keywords(entry) if float in (hints[p.name], *typing.get_args(hints[p.name]))):
             with pytest.raises(BadParameter, match=name):
-                build(cell_of(env, spec.with_parameters(**{name: math.nan})))
+                build(cell_of(first.environment, first.agent.with_parameters(**{name: math.nan})))
 
 
 @every_agent
 def test_it_can_play_at_least_one_environment(entry: Entry):
-    for spec in declared(entry):
-        assert any(cell.agent == spec for cell in PAIRS)
+    assert all(played(entry.name))
 
 
 # --- where it plays
@@ -249,7 +240,7 @@ def test_a_problem_that_it_cannot_play_is_declined_in_words(entry: Entry):
 @every_agent
 def test_it_can_play_a_single_arm(entry: Entry):
     for spec in declared(entry):
-        assert any(can_play(cell_of(env, spec)) for env in SINGLE)
+        assert any(can_play(cell_of(env, spec)) for env in (*EXTREMES, *ENVIRONMENTS) if has_one_arm(env))
 
 
 @every_agent
@@ -282,22 +273,30 @@ def test_it_tries_an_arm_that_has_no_noise(entry: Entry):
 # --- the rules of every round
 
 
-@pytest.mark.parametrize("cell", FIRST, ids=lambda cell: cell.label)
-def test_it_keeps_every_rule(cell: Cell):
-    keeps(cell, *CHECKS)
+@every_agent
+def test_it_keeps_every_rule(entry: Entry):
+    for cell in firsts(entry):
+        keeps(cell, *CHECKS)
+
+
+@pytest.mark.parametrize("name", sorted({env.name for env in ENVIRONMENTS}))
+def test_some_agent_keeps_every_rule_on_each_environment(name: str):
+    pairs = (cell for entry in AGENTS for cells in played(entry.name) for cell in cells)
+    keeps(next(cell for cell in pairs if cell.environment.name == name), *CHECKS)
 
 
 @every_agent
 def test_it_plays_valid_arms_in_any_batch_on_the_other_instances(entry: Entry):
-    checked = {id(cell) for cell in FIRST}
-    for cell in PAIRS:
-        if cell.agent.name == entry.name and id(cell) not in checked:
+    checked = {id(cell) for cell in firsts(entry)}
+    for cell in itertools.chain(*played(entry.name)):
+        if id(cell) not in checked:
             same_in_two_batches(cell)
 
 
-@pytest.mark.parametrize("cell", VARIANTS, ids=lambda cell: cell.label)
-def test_it_keeps_the_rules_with_other_parameters(cell: Cell):
-    keeps(cell, *FOR_VARIANTS)
+@pytest.mark.parametrize("spec", [c for e in AGENTS for a in declared(e) for c in choices(a)], ids=lambda a: a.label)
+def test_it_keeps_the_rules_with_other_parameters(spec: Spec):
+    for cell in one_of_each(cells_of(spec, (UnsupportedProblem, BadParameter))):  # some go with another parameter
+        keeps(cell, *FOR_VARIANTS)
 
 
 # --- what it is told
@@ -305,7 +304,7 @@ def test_it_keeps_the_rules_with_other_parameters(cell: Cell):
 
 @every_agent
 def test_it_knows_the_horizon_the_best_action_and_the_contexts_only_if_it_declares_so(entry: Entry, monkeypatch):
-    target = entry.target
+    target, cells = entry.target, firsts(entry)
     seen, original = [], target.__init__
 
     def spy(self, problem, streams, **parameters):
@@ -314,7 +313,6 @@ def test_it_knows_the_horizon_the_best_action_and_the_contexts_only_if_it_declar
 
     spy.__signature__ = inspect.signature(original)
     monkeypatch.setattr(target, "__init__", spy)
-    cells = [cell for cell in FIRST if cell.agent.name == entry.name]
     for cell in cells:
         build(cell)
     assert len(seen) == len(cells) > 0
