@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 import io
 import json
@@ -23,6 +24,7 @@ from bandits.cli import main
 from bandits.plugins import files as plugins
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often
+atexit.register(gc.unfreeze)  # else DuckDB reports what was frozen as leaked
 
 os.environ.setdefault("RAY_worker_niceness", "0")  # else Ray's workers wait for all other tests: the default is 15
 
@@ -31,16 +33,20 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as in background jobs o
 
 
 def pytest_collection_finish():
-    """Keep what is there by now out of every later search for garbage: tests and the package start many."""
+    """Hypothesis makes a generator on first use, and refuses one whose owner it cannot find among frozen objects."""
     with suppress(ImportError):  # the tests of other Pythons do without
         from hypothesis import given
         from hypothesis.strategies import none
 
         @given(none())
         def try_hypothesis(value):
-            """It makes a generator on first use, and refuses one of which it finds no owner."""
+            pass
 
         try_hypothesis()
+
+
+def pytest_runtest_logstart():
+    """Keep what is there before a test out of every later search for garbage: tests and the package start many."""
     gc.collect()
     gc.freeze()
 

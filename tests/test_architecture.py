@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import re
+from functools import cache
 from graphlib import TopologicalSorter
 from pathlib import Path
 
@@ -19,6 +20,7 @@ def module_of(path: Path) -> str:
 FILES = {module_of(path): path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")}
 
 
+@cache
 def imports(module: str) -> set[str]:
     """Modules of the project that a file imports, lazily or for types, too."""
     path, found = FILES[module], set()

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import sys
 from pathlib import Path
 
 import docstrings
@@ -39,6 +41,7 @@ def test_every_snippet_runs_and_prints_what_stands_below_it(document, tmp_path, 
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(str(tmp_path))
     monkeypatch.setenv("COLUMNS", "120")
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)  # as in an activated environment
     reader = snippets.Reader(document, tmp_path, SMALLER.get(document, {}))
     try:
         for block, printed in reader.follow():
