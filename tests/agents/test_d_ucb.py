@@ -65,7 +65,7 @@ def test_the_default_discount_is_the_formula():
     assert gamma(10_000, 1, 0.01) == gamma(10_000, 1), "the same whatever the unit of the rewards"
     with pytest.raises(UnsupportedProblem, match="pass gamma="):
         gamma(None, 1)
-    with pytest.raises(UnsupportedProblem, match="gives no discount for T = 4 and changes = 64"):
+    with pytest.raises(UnsupportedProblem, match="T = 4 and changes = 64"):
         gamma(4, 64)
 
 

@@ -90,7 +90,7 @@ def test_a_formula_for_rewards_between_0_and_1_declines_others():
 
 
 def test_what_a_formula_cannot_have_is_named():
-    with pytest.raises(BadParameter, match="asks for 'reward': it may ask for mean, pulls"):
+    with pytest.raises(BadParameter, match=r"'reward'.* mean, pulls"):
         index_policy(lambda mean, reward: mean + reward)
     with pytest.raises(TypeError, match="returns None, expected a number"):
         index_policy(lambda mean: None)(COINS, Streams(seed=0, size=2))

@@ -72,7 +72,7 @@ def test_of_runs_that_start_into_one_folder_one_gets_it(tmp_path, tries):
 def test_a_start_that_fails_leaves_the_run_of_another(tmp_path, monkeypatch):
     cells = pa.Table.from_pylist(*TINY.describe(TINY.cells()))
     RunFolder.create(tmp_path / "r", "same", FACTS, cells)
-    monkeypatch.setattr(RunFolder, "_names", Mock(side_effect=OSError(5, "")))
+    monkeypatch.setattr("pyarrow.fs.FileSelector", Mock(side_effect=OSError(5, "")))  # no folder can be listed
     with pytest.raises(RunFolderError, match=r"cannot write to .*r: Input/output error"):
         RunFolder.create(tmp_path / "r", "same", FACTS, cells)
     assert (tmp_path / "r" / "run.json").exists()

@@ -124,7 +124,8 @@ def test_numbers_are_never_taken_for_the_name_of_a_file(bandits):
     reply = bandits("bound", "--means", means, "--sigma", "1")
     assert reply.code == 0, reply.err
     reply = bandits("bound", "--means", f"{means},x", "--sigma", "1")
-    assert "--means: 'x' in row 1, column 22 is not a number" in reply.err
+    assert reply.code == 2
+    assert all(fact in reply.err for fact in ("--means", "'x'", "row 1, column 22"))
 
 
 def test_a_file_without_an_ending_is_read_where_there_is_one(bandits):

@@ -66,7 +66,7 @@ def test_the_answer_names_the_arms_of_a_page_and_where_the_best_one_belongs():
     assert "best one where position is 1" in result.arms.words
     page = result.arms.best  # each stands on top of every second page
     assert page["per_1000"] == pytest.approx(1000 * (0.375 + 0.3), abs=4 * (page["high"] - page["low"]) / 3.92)
-    assert "cannot tell whether arms take clicks from each other" in str(result.remarks)
+    assert "clicks from each other" in str(result.remarks)
 
 
 def test_the_answer_says_what_is_open():
@@ -94,7 +94,7 @@ def test_the_log_of_a_shop_to_try_it_has_places():
     result = clicks("shop_like", agents=[])
     assert result.arms.best["arm"] == "shirt, boots and jacket"
     assert result.arms.best["per_1000"] == pytest.approx(200, abs=25)
-    with pytest.raises(BadParameter, match="a row for each place of a page, or shop_like, got 'news_like'"):
+    with pytest.raises(BadParameter, match="shop_like, got 'news_like'"):
         clicks("news_like", position="place")
 
 

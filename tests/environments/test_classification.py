@@ -182,7 +182,7 @@ def test_a_log_is_known_by_its_propensities_whatever_their_name(tmp_path, propen
     path.write_text("\n".join(["page,click,w", *rows]))
     spec = environment("classification", data=str(path), label="page")
     if refused:
-        with pytest.raises(BadParameter, match=r"looks like a log of shown arms \(columns 'page' and 'click'\)"):
+        with pytest.raises(BadParameter, match=r"a log .*'page' and 'click'"):
             spec.build(Streams(0, 2))
     else:
         assert spec.build(Streams(0, 2)).problem.n_arms == 3

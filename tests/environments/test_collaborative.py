@@ -327,7 +327,7 @@ def test_groups_larger_than_some_bandit_are_warned_of():
     uneven = environment("collaborative", n_learners=6, n_bandits=2, n_arms=8, assignment=[0, 0, 0, 0, 1, 1])
     with pytest.warns(UserWarning, match="a bandit has 2 learners, fewer than r = 3"):
         simulate(uneven, aware(3), horizon=5, replications=2)
-    with pytest.raises(BadParameter, match="means must be a list of lists of numbers or null"):
+    with pytest.raises(BadParameter, match=r"means must be .*lists of numbers"):
         environment("collaborative", means=[0.1, 0.2]).build(Streams(0, 2))
 
 

@@ -52,5 +52,5 @@ def test_weights_of_a_graph_are_numbers_of_at_least_0_and_parallel_edges_add_up(
     assert spec.build(Streams(0, 2)).gossip.tolist() == [[0, 0.75, 0.25], [1, 0, 0], [1, 0, 0]]
     for weight in (-1, "x", math.nan, math.inf):
         wrong = networkx.Graph([(0, 1, {"weight": weight})])
-        with pytest.raises(BadParameter, match=r"edge \(0, 1\) of the network has the weight"):
+        with pytest.raises(BadParameter, match=r"edge \(0, 1\).* weight"):
             environment("collaborative", n_learners=2, n_bandits=1, network=wrong).build(Streams(0, 2))

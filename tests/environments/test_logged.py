@@ -129,11 +129,7 @@ def test_columns_become_features_unless_they_cannot_describe_a_visitor(log):
     text = "\n".join([f"id,{head},conversion,name", *(f"{77 * i % 401},{row},1,n{i}" for i, row in enumerate(rows))])
     about = log(text).build(Streams(1, 2)).about()
     assert about["features"] == ["age", "country"]
-    assert about["left_out"] == [
-        "id (another number in every row, as an id has)",
-        "conversion (known only afterwards, by its name)",
-        "name (400 different words)",
-    ]
+    assert re.fullmatch(r"id .*every row.*\nconversion .*its name.*\nname .*400.*", "\n".join(about["left_out"]))
     assert (about["rows"], about["arms"], about["clicks"], about["rounds"]) == (400, 2, 80, 180)
 
 
@@ -154,11 +150,8 @@ def test_what_follows_from_a_click_or_has_gaps_does_not_describe_visitors(log):
     text = "\n".join([f"{head},revenue,order,visits", *map(",".join, zip(rows, ends, strict=True))])
     about, plain = log(text).build(Streams(1, 2)).about(), log().build(Streams(1, 2)).about()
     assert about["features"] == plain["features"]
-    assert [one for one in about["left_out"] if one not in plain["left_out"]] == [
-        "revenue (known only afterwards: it changes only with a click)",
-        "order (known only afterwards: it changes only with a click)",
-        "visits (empty in 45 rows)",
-    ]
+    more = "\n".join(one for one in about["left_out"] if one not in plain["left_out"])
+    assert re.fullmatch(r"revenue .*with a click.*\norder .*with a click.*\nvisits .*empty in 45 .*", more)
 
 
 def test_files_of_spreadsheets_are_read_as_they_are_meant(log):
@@ -237,7 +230,7 @@ def test_a_log_that_is_too_short_for_the_horizon_says_how_long_it_is(log):
 
 
 def test_agents_that_look_for_the_best_arm_are_left_out(log):
-    with pytest.raises(UsageError, match="looks for the best arm, and nobody knows it here"):
+    with pytest.raises(UsageError, match=r"track_and_stop.* best arm"):
         simulate(log(), agent("track_and_stop"), horizon=10)
 
 

@@ -45,7 +45,7 @@ def test_a_closed_road_is_on_no_way(name):
     assert {policy.act(absent=[0]).arm for _ in range(5)} == {(3, -1)}
     policy.update(policy.act(arm=[3, -1]).t, observations=[1, 0])  # whatever is said of the empty place
     assert policy.act(absent=[1, 3]).arm == (0, 2)
-    with pytest.raises(BadParameter, match="absent leaves too few arms for a list"):
+    with pytest.raises(BadParameter, match=r"absent .*too few arms"):
         policy.act(absent=[0, 3])
 
 

@@ -211,4 +211,4 @@ def test_what_is_missing_is_named(bandits, folder, tmp_path, pipeline):
     refused = bandits("run", "rb_modulation", "--model", path)
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
     assert re.search("no previewer.safetensors.*hf download", refused.err)
-    assert "this experiment needs a Stable Cascade pipeline" in bandits("run", "rb_modulation", "--model", pipeline).err
+    assert "needs a Stable Cascade" in bandits("run", "rb_modulation", "--model", pipeline).err

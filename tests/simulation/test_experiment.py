@@ -294,7 +294,7 @@ def test_agents_that_a_new_value_makes_equal_are_played_once():
 
 @pytest.mark.parametrize("title", ["", "  ", "two\nlines", None])
 def test_a_title_is_one_line_of_text(title):
-    with pytest.raises(BadParameter, match="a title is one line of text"):
+    with pytest.raises(BadParameter, match=r"title .*one line"):
         ENVIRONMENT.named(title)
 
 

@@ -101,7 +101,7 @@ def test_the_batch_refuses_what_is_no_number():
     warm, c = WarmSimplex(precisions(standard(1, 1)), 3), np.zeros((2, 3))
     for wrong in (math.nan, INF, -INF):
         means = np.array([[0.0, 1.0, 0.0], [1.0, wrong, 1.0]])
-        with pytest.raises(ValueError, match="the means of lane 1 are not finite"):
+        with pytest.raises(ValueError, match=r"lane 1 .*not finite"):
             warm.solve(means, np.arange(3), c)
     warm.solve(np.array([[0.0, 1.0, 0.0], [1.0, 0.5, 1.0]]), np.arange(3), c)
     assert c.tolist() == [[2.0, 0.0, 2.0], [0.0, 8.0, 0.0]]

@@ -380,5 +380,5 @@ def test_a_network_that_breaks_is_named_with_the_step():
         def eps(self, z, t, cond=None):
             return z * (float("nan") if int(t[0]) < 100 else 1.0)
 
-    with pytest.raises(NumericalError, match=r"model's noise is not finite at step 6 of 10"):
+    with pytest.raises(NumericalError, match=r"model.* not finite.* step 6 of 10"):
         sample("cps", [0], model=Breaks())

@@ -7,6 +7,8 @@ example of each method runs on it, too: that takes minutes on a GPU.
 from __future__ import annotations
 
 import os
+from importlib.resources import files
+from importlib.util import find_spec
 from unittest import mock
 
 import numpy as np
@@ -19,7 +21,6 @@ from bandits import trial
 from bandits.errors import UsageError
 from bandits.experiments.diffusion.inverse import restoration
 from bandits.experiments.diffusion.inverse.restoration import photograph_operator
-from bandits.experiments.diffusion.models import data
 from bandits.experiments.diffusion.models.data import PHOTOGRAPHS
 from bandits.experiments.diffusion.models.own_images import load_photographs
 from bandits.experiments.diffusion.photographs import LATENT, RestorePhotographs, on_photographs, weights_of
@@ -154,15 +155,16 @@ def test_photographs_lie_inside_the_packages_and_are_cut_from_the_middle():
     assert -1 <= float(images.min()) < -0.8
     assert 0.8 < float(images.max()) <= 1
     assert len({image.numpy().tobytes() for image in images}) == 10
-    coffee = np.array(Image.open(data._file_of("skimage", "data/coffee.png", "a photograph")))  # 400 x 600
+    coffee = np.array(Image.open(files("skimage") / "data/coffee.png"))  # 400 x 600
     number = PHOTOGRAPHS.index(("skimage", "data/coffee.png"))
     whole = ((load_photographs([number], 400)[0] + 1) * 127.5).round().byte().permute(1, 2, 0).numpy()
     assert np.array_equal(whole, coffee[:, 100:500])
 
 
-def test_a_photograph_that_is_not_installed_names_its_package():
+def test_a_photograph_that_is_not_installed_names_its_package(monkeypatch):
+    monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == "skimage" else find_spec(name))
     with pytest.raises(UsageError, match=r"comes inside scikit-image: pip install .*\[neural\]'"):
-        data._file_of("skimage", "data/no_such.png", "a photograph")
+        load_photographs([PHOTOGRAPHS.index(("skimage", "data/coffee.png"))], 32)
 
 
 def test_weights_are_those_of_the_authors_code_for_the_box():

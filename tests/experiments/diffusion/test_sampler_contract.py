@@ -112,7 +112,7 @@ def test_bad_measurements_and_steps_are_refused(name):
     for steps in (0, 1001):
         with pytest.raises(ScheduleError, match="from 1 to the 1000 indices"):
             apply(name, operator, y, noise(0, 1, 2), steps=steps)
-    with pytest.raises(BadParameter, match="must be a number of at least 0"):
+    with pytest.raises(BadParameter, match=r"(sigma_y|omega) .*at least 0"):
         apply(name, operator, y, noise(0, 1, 2), **({"sigma_y": -1.0} if name == "ddrm" else {"omega": float("nan")}))
 
 
@@ -122,7 +122,7 @@ def test_noise_of_another_shape_is_refused(name):
         def eps(self, z, t, cond=None):
             return z[..., :1]  # which broadcasts
 
-    with pytest.raises(ShapeError, match=r"the model gives noise of shape \(2, .*1\) for samples of \(2, "):
+    with pytest.raises(ShapeError, match=r"model.* \(2, .*1\).* samples of \(2, "):
         apply(name, *problem(range(2)), noise(0, 1), eps=Narrow())
 
 

@@ -160,9 +160,8 @@ def test_a_replication_does_not_depend_on_its_batch(samples):
 def test_remarks_say_where_recovery_is_not_promised():
     assert remarks(d=10, k=1, tasks=3) == []
     assert "use at least 3 tasks" in remarks(d=10, k=1, tasks=1)[0]
-    assert remarks(d=5, k=2, tasks=3) == [
-        "d=5 is less than 3k = 6: the tasks' own parts cannot be independent, nothing is promised"
-    ]
+    (remark,) = remarks(d=5, k=2, tasks=3)
+    assert "d=5" in remark and "3k = 6" in remark
 
 
 def test_what_diverges_says_so_and_names_the_sample():

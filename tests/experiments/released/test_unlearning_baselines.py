@@ -25,9 +25,9 @@ def test_weights_are_those_of_the_released_code(released, method, version, weigh
     r = released
     nets = Networks(lambda: nn.Sequential(nn.Linear(2, 5), nn.SiLU(), nn.Linear(5, 3)), Noise(0, [0], dtype=F64))
     kept, forgotten = (r.kept_x[None], r.kept_y[None, :, None]), (r.forgotten_x[None], r.forgotten_y[None, :, None])
-    request = Request(nets, kept, forgotten, Labels(3), Noise(0, [0], dtype=F64), steps=3)
-    request.move_to(r.weights[None])
-    request._before = request.nets.copy()
+    given = kept, forgotten, Labels(3), Noise(0, [0], dtype=F64)
+    Request(nets, *given, steps=3).move_to(r.weights[None])
+    request = Request(nets, *given, steps=3)  # which takes these weights for those before unlearning
     options = {name: float(getattr(r, f"{method}_{name}")) for name in OPTIONS[method]}
     unlearn(request, getattr(baselines, method), lr=float(r.lr), weight_decay=weight_decay, **options)
     torch.testing.assert_close(request.theta()[0], getattr(r, f"{method}_{version}_weights")[-1], rtol=0, atol=1e-12)

@@ -143,7 +143,8 @@ def test_fewer_tries_are_spread_over_the_settings():
     UnlearningText(method="gd", tries=3).choose(lambda options: tried.append(options["lr"]) or 0.0)
     assert tried == [0.001, 0.0064, 0.03]
     for method in ("ridge", "minnorm_og"):
-        settings = UnlearningText(method=method, tries=6)._settings()
+        settings = []
+        UnlearningText(method=method, tries=6).choose(lambda options, seen=settings: seen.append(options) or 0.0)
         assert len({one["lr"] for one in settings}) == 3
         assert len({tuple(value for name, value in one.items() if name != "lr") for one in settings}) == 4
 
