@@ -37,9 +37,12 @@ def last_resort(env) -> tuple[bool, bool]:
     return problem.budgets is not None, problem.context is None
 
 
-ENVIRONMENTS.sort(key=last_resort)
-POPULATIONS = [env for env in ENVIRONMENTS if env.build(Streams(SEED, 2)).problem.n_learners is not None]
-SINGLE_LEARNERS = [env for env in ENVIRONMENTS if env not in POPULATIONS]
+@cache
+def environments_for(population: bool) -> list:
+    """Those of populations, or the others, in the order in which agents try them."""
+    kind = [env for env in ENVIRONMENTS if bool(env.build(Streams(SEED, 2)).problem.n_learners) == population]
+    return sorted(kind, key=last_resort)
+
 
 every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
 
@@ -48,7 +51,7 @@ every_agent = pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.n
 def plain_cells(name: str) -> list[Cell]:
     """Each example of the agent on the first environment that it can play."""
     cells, target = [], registry.lookup("agent", name).target
-    environments = POPULATIONS if getattr(target, "plays_population", False) else SINGLE_LEARNERS
+    environments = environments_for(getattr(target, "plays_population", False))
     for parameters in getattr(target, "examples", ({},)):
         for env in environments:
             cell = Cell(env, agent(name, **parameters), SEED, (HORIZON,), 40)

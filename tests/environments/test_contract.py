@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import inspect
 import math
+from functools import wraps
 
 import numpy as np
 import pytest
 from environment_examples import (
-    EXAMPLES,
     HORIZON,
     KNOWN,
     SIZE,
@@ -29,6 +29,23 @@ from bandits import Bound, Context, Problem
 from bandits.errors import BadParameter
 from bandits.registry import Entry
 from bandits.simulation.specs import Spec
+
+
+def where(condition):
+    """Run a test on each example that meets a condition.
+
+    The test finds that out, not the collection: building compiles kernels, and every process of pytest collects.
+    """
+
+    def decorate(test):
+        @wraps(test)
+        def if_met(spec: Spec, **others):
+            if condition(spec):
+                test(spec, **others)
+
+        return every_example(if_met)
+
+    return decorate
 
 
 def pays_its_mean(spec: Spec) -> bool:
@@ -146,7 +163,7 @@ def test_reward_and_regret_are_finite_float64_of_shape_B(spec: Spec, size: int):
         assert (np.isnan(shown) | ((low <= shown) & (shown <= high))).all()
 
 
-@pytest.mark.parametrize("spec", [spec for spec in KNOWN if not has_plan(spec)], ids=lambda spec: spec.label)
+@where(lambda spec: spec in KNOWN and not has_plan(spec))
 def test_one_arm_of_every_round_has_regret_0_and_the_oracle_s_is_among_them(spec: Spec):
     env = build(spec)
     for t in range(1, HORIZON + 1):
@@ -161,8 +178,8 @@ def test_one_arm_of_every_round_has_regret_0_and_the_oracle_s_is_among_them(spec
             assert (env.step(t, best).regret == 0).all()
 
 
-@pytest.mark.parametrize("spec", [spec for spec in KNOWN if pays_its_mean(spec)], ids=lambda s: s.label)
 @pytest.mark.parametrize("t", [1, HORIZON])
+@where(lambda spec: spec in KNOWN and pays_its_mean(spec))
 def test_expected_reward_plus_regret_is_the_same_for_every_arm(spec: Spec, t: int):
     """Both sum to the best mean, so arm a's reward + regret minus arm 0's averages to 0, over 20 000 replications.
 
@@ -183,7 +200,7 @@ def test_expected_reward_plus_regret_is_the_same_for_every_arm(spec: Spec, t: in
         assert abs(difference.mean()) <= 4.5 * difference.std() / math.sqrt(difference.size) + 1e-12
 
 
-@pytest.mark.parametrize("spec", [s for s in EXAMPLES if has_constant_noise(s)], ids=lambda s: s.label)
+@where(has_constant_noise)
 def test_a_gaussian_reward_has_the_noise_level_that_the_problem_states(spec: Spec):
     """From the change between two rounds of one segment, which is ``sd sqrt(2) z``, unless the context changes, too.
 
@@ -198,7 +215,7 @@ def test_a_gaussian_reward_has_the_noise_level_that_the_problem_states(spec: Spe
         assert abs(noise.mean()) <= 4.5 * sd / math.sqrt(noise.size)
 
 
-@pytest.mark.parametrize("spec", [s for s in EXAMPLES if shows_others(s)], ids=lambda s: s.label)
+@where(shows_others)
 def test_its_observations_are_finite_and_0_where_nothing_is_seen_and_the_reward_is_among_them(spec: Spec):
     env = build(spec)
     sees = np.isfinite(env.problem.observation_sd)
@@ -228,8 +245,8 @@ def test_it_shows_a_context_if_and_only_if_its_problem_says_so(spec: Spec):
     assert (env.observe(1) is not None) == (env.problem.context is not None)
 
 
-@pytest.mark.parametrize("spec", [s for s in EXAMPLES if has_context(s)], ids=lambda s: s.label)
 @pytest.mark.parametrize("size", [2, 9])
+@where(has_context)
 def test_its_context_is_what_the_problem_says(spec: Spec, size: int):
     """Contiguous float64 of shape (d, K, B) or (d, B), within the stated length and interval."""
     env = build(spec, size)
@@ -258,8 +275,8 @@ def test_its_context_is_what_the_problem_says(spec: Spec, size: int):
         assert (context == before).all(), "a context holds until the next round"
 
 
-@pytest.mark.parametrize("spec", [s for s in EXAMPLES if has_context(s)], ids=lambda s: s.label)
 @pytest.mark.parametrize(("first", "size"), [(0, 2), (1, 3), (7, 2)])
+@where(has_context)
 def test_any_window_of_replications_gives_the_same_contexts(spec: Spec, first: int, size: int):
     whole, part = build(spec), build(spec, size, first)
     for t in range(1, HORIZON + 1):
