@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, chdir, contextmanager, redirect_stderr, redirect_stdout, suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -22,6 +22,7 @@ import snippets
 from bandits import registry
 from bandits.cli import main
 from bandits.plugins import files as plugins
+from bandits.runs import provenance, run
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often
 atexit.register(gc.unfreeze)  # else DuckDB reports what was frozen as leaked
@@ -56,6 +57,15 @@ def key_of_the_tests(tmp_path_factory):
     """Tests sign plug-ins with a key of their own, and leave the user's alone."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def the_checkout_stays_as_it_is():
+    """Each of hundreds of runs would ask git, and look at every source again."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(run, "commit", cache(run.commit))
+        patch.setattr(provenance, "engine_digest", cache(provenance.engine_digest))
         yield
 
 
