@@ -92,8 +92,8 @@ def repository(root: Path) -> str | None:
         )
     except OSError:  # no git
         return None
-    found = ORIGIN.fullmatch(asked.stdout.strip())
-    return found and f"https://{found['host']}/{found['path']}"
+    match = ORIGIN.fullmatch(asked.stdout.strip())
+    return match and f"https://{match['host']}/{match['path']}"
 
 
 def standing_alone(readme: str, name: str, repository: str | None) -> str:

@@ -56,10 +56,10 @@ def find(minor: int) -> str | None:
 
 def floor(requirement: str) -> str:
     """The lowest version that a requirement allows: ``numpy>=2.0,<3`` becomes ``numpy==2.0``."""
-    found = re.match(r"([\w.-]+)>=([\w.]+)", requirement)
-    if found is None:
+    match = re.match(r"([\w.-]+)>=([\w.]+)", requirement)
+    if match is None:
         sys.exit(f"pyproject.toml: {requirement} has no lowest version")
-    return f"{found[1]}=={found[2]}"
+    return f"{match[1]}=={match[2]}"
 
 
 def passes(python: str, folder: Path, constraints: Path) -> bool:

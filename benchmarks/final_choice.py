@@ -23,5 +23,5 @@ def lost(name: str, noise: float) -> np.ndarray:
 
 if __name__ == "__main__":
     for one in ("gp_kg", "gp_ucb", "gp_thompson", "gp_ei"):
-        found = [lost(one, noise) for noise in (0.1, 1.0)]
-        print(one, *(f"{x.mean():.3f} +- {1.96 * x.std() / SIZE**0.5:.3f}" for x in found))
+        losses = [lost(one, noise) for noise in (0.1, 1.0)]
+        print(one, *(f"{x.mean():.3f} +- {1.96 * x.std() / SIZE**0.5:.3f}" for x in losses))

@@ -45,7 +45,7 @@ def opinions(folder: Path, draw: random.Random) -> list[Request]:
     with tarfile.open(next(folder.glob("vader*.tar.gz"))) as outer:
         inner = next(name for name in outer.getnames() if name.endswith("hutto_ICWSM_2014.tar.gz"))
         packed = outer.extractfile(inner).read()
-    found: dict[str, list[Request]] = {"positive": [], "negative": []}
+    by_label: dict[str, list[Request]] = {"positive": [], "negative": []}
     with tarfile.open(fileobj=io.BytesIO(packed)) as files:
         for name in ("amazonReviewSnippets", "tweets"):
             text = files.extractfile(f"hutto_ICWSM_2014/{name}_GroundTruth.txt").read().decode(errors="replace")
@@ -53,8 +53,8 @@ def opinions(folder: Path, draw: random.Random) -> list[Request]:
                 _, rating, words = line.split("\t", 2)
                 if abs(float(rating)) >= 1 and 20 < len(words) < 200:
                     answer = "positive" if float(rating) > 0 else "negative"
-                    found[answer].append((OPINION + words.strip(), answer))
-    return [one for some in found.values() for one in draw.sample(some, EACH // 2)]
+                    by_label[answer].append((OPINION + words.strip(), answer))
+    return [one for some in by_label.values() for one in draw.sample(some, EACH // 2)]
 
 
 def places(folder: Path, draw: random.Random) -> list[Request]:
@@ -101,12 +101,12 @@ def answers(model: str, texts: list[str]) -> list[str]:
 
 def _in_batches(say: Callable[[list[str]], list[str]], texts: list[str], size: int = 64) -> list[str]:
     """Texts of about the same length together."""
-    found = [""] * len(texts)
+    replies = [""] * len(texts)
     order = sorted(range(len(texts)), key=lambda i: len(texts[i]))
     for rows in (order[i : i + size] for i in range(0, len(order), size)):
         for row, answer in zip(rows, say([texts[row] for row in rows]), strict=True):
-            found[row] = answer
-    return found
+            replies[row] = answer
+    return replies
 
 
 def plain(text: str) -> str:
@@ -116,11 +116,11 @@ def plain(text: str) -> str:
 
 def calculate(text: str) -> str:
     """What a calculator says; nothing, if it finds no sum."""
-    found = re.search(r"(\d+) (plus|\+|minus|-|times|x) (\d+)\?", text)
-    if found is None:
+    match = re.search(r"(\d+) (plus|\+|minus|-|times|x) (\d+)\?", text)
+    if match is None:
         return ""
-    a, b = int(found[1]), int(found[3])
-    return str(a + b if found[2] in ("plus", "+") else a - b if found[2] in ("minus", "-") else a * b)
+    a, b = int(match[1]), int(match[3])
+    return str(a + b if match[2] in ("plus", "+") else a - b if match[2] in ("minus", "-") else a * b)
 
 
 def columns(requests: list[Request]) -> Iterator[tuple[str, np.ndarray]]:

@@ -32,13 +32,13 @@ Facts = dict[str, Any]
 def main(names: list[str]) -> None:
     """Measure, and write what was found."""
     scripts = {path.stem.removeprefix("with_"): path for path in sorted((HERE / "peers").glob("with_*.py"))}
-    found = json.loads(RESULTS.read_text())["packages"] if names else {}
+    packages = json.loads(RESULTS.read_text())["packages"] if names else {}
     for name in names or scripts:
         print(f"== {name} ==", flush=True)
-        found[name] = look_at(name, scripts[name])
-    if reason := found["bandits"].get("failed"):
+        packages[name] = look_at(name, scripts[name])
+    if reason := packages["bandits"].get("failed"):
         sys.exit(f"this package failed, so there is nothing to compare with: {reason}")
-    results = {"machine": machine(), "packages": dict(sorted(found.items()))}
+    results = {"machine": machine(), "packages": dict(sorted(packages.items()))}
     RESULTS.write_text(json.dumps(results, indent=1) + "\n")
     PAGE.write_text(page(results))
     draw(results["packages"])
@@ -55,14 +55,14 @@ def look_at(name: str, script: Path) -> Facts:
     except subprocess.CalledProcessError as error:
         reason = (error.stderr or "").strip().splitlines()[-1:]
         return {"failed": " ".join(reason)[:200]}
-    found = [json.loads(line) for line in lines if line.startswith('{"package"')]
-    measured = {facts["algorithm"]: facts for facts in found if "algorithm" in facts}
+    records = [json.loads(line) for line in lines if line.startswith('{"package"')]
+    measured = {facts["algorithm"]: facts for facts in records if "algorithm" in facts}
     return {
-        "package": found[0]["package"],
-        "version": found[0]["version"],
+        "package": records[0]["package"],
+        "version": records[0]["version"],
         "first": first,
         "again": again,
-        "workers": next((facts["workers"] for facts in found if "workers" in facts), ""),
+        "workers": next((facts["workers"] for facts in records if "workers" in facts), ""),
         "measured": measured,
     }
 
@@ -97,12 +97,12 @@ def seconds_of(command: list[Any], **environment: str) -> float:
 
 def page(results: Facts) -> str:
     """docs/peers.md with new tables."""
-    found = {name: facts for name, facts in results["packages"].items() if "failed" not in facts}
-    ours = found["bandits"]
+    working = {name: facts for name, facts in results["packages"].items() if "failed" not in facts}
+    ours = working["bandits"]
     speeds = [["package", *ALGORITHMS, "first result, CPU s"]]
     regrets = [["package", *ALGORITHMS, "one and two workers"]]
     notes = []
-    for facts in sorted(found.values(), key=lambda facts: facts is not ours):
+    for facts in sorted(working.values(), key=lambda facts: facts is not ours):
         title, first, again = f"{facts['package']} {facts['version']}", facts["first"], facts["again"]
         waits = f"{again:.1f}" if first < again + 1 else f"{again:.1f}; the very first {first:.1f}"
         speeds.append([title, *(speed(facts, ours, name) for name in ALGORITHMS), waits])
@@ -164,18 +164,18 @@ def draw(packages: dict[str, Facts]) -> None:
     matplotlib.use("svg")
     import matplotlib.pyplot as plt
 
-    found = [facts for facts in packages.values() if "failed" not in facts]
-    found.sort(key=lambda facts: max(each["steps_per_s"] for each in facts["measured"].values()))
-    names = [facts["package"] for facts in found]
-    figure, panels = plt.subplots(1, len(ALGORITHMS), figsize=(10, 0.35 * len(found) + 1.2), sharey=True, sharex=True)
+    working = [facts for facts in packages.values() if "failed" not in facts]
+    working.sort(key=lambda facts: max(each["steps_per_s"] for each in facts["measured"].values()))
+    names = [facts["package"] for facts in working]
+    figure, panels = plt.subplots(1, len(ALGORITHMS), figsize=(10, 0.35 * len(working) + 1.2), sharey=True, sharex=True)
     for panel, algorithm in zip(panels, ALGORITHMS, strict=True):
-        for row, facts in enumerate(found):
+        for row, facts in enumerate(working):
             if algorithm in facts["measured"]:
                 rate = facts["measured"][algorithm]["steps_per_s"]
                 colour = "#D55E00" if facts["package"] == "bandits" else "#0072B2"
                 panel.plot(rate, row, "o", color=colour)
                 panel.annotate(short(rate), (rate, row), (6, -3), textcoords="offset points", fontsize=8)
-        panel.set(title=algorithm, xscale="log", xlim=(300, 1e9), yticks=range(len(found)), yticklabels=names)
+        panel.set(title=algorithm, xscale="log", xlim=(300, 1e9), yticks=range(len(working)), yticklabels=names)
         panel.set_xlabel("rounds per CPU second")
         panel.grid(axis="x", alpha=0.3)
         panel.spines[["top", "right"]].set_visible(False)

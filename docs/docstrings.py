@@ -46,11 +46,11 @@ def inline(text: str) -> str:
 
 def items(text: str) -> dict[str, str]:
     """The entries ``name: what it is`` of a section, each on one line; "low, high: ..." are two names of one entry."""
-    found: dict[str, str] = {}
+    meanings: dict[str, str] = {}
     for entry in re.split(r"\n(?=\S)", text):
         name, _, meaning = entry.partition(": ")
-        found[name.strip()] = " ".join(meaning.split())
-    return found
+        meanings[name.strip()] = " ".join(meaning.split())
+    return meanings
 
 
 def described(text: str) -> Iterator[str]:

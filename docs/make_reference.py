@@ -226,9 +226,9 @@ def declaration(kind: str, name: str, given: Mapping[str, Any]) -> str:
 
 def experiments_page() -> str:
     """Experiments with their sizes."""
-    found = built_in("experiment")
-    blocks = ["# Experiments", contents(entry.name for entry in found)]
-    for entry in found:
+    experiments = built_in("experiment")
+    blocks = ["# Experiments", contents(entry.name for entry in experiments)]
+    for entry in experiments:
         text = "\n\n".join(module_text(entry.origin))
         summary = "" if text.startswith(inline(entry.summary)) else inline(entry.summary)
         blocks += [f"## {entry.name}", summary, text, code_link(entry.origin)]
@@ -267,11 +267,13 @@ def labels(specs: Sequence[Spec]) -> str:
 
 def taken(name: str, specs: Sequence[Spec]) -> str:
     """Of so many specs of one name, the values that each parameter takes, in order of appearance."""
-    found: dict[str, dict[str, None]] = {}
+    by_parameter: dict[str, dict[str, None]] = {}
     for spec in specs:
         for parameter, value in spec.parameters.items():
-            found.setdefault(parameter, {})[parameter_text(value)] = None
-    inside = "; ".join(f"{parameter} {', '.join(shortened(list(values)))}" for parameter, values in found.items())
+            by_parameter.setdefault(parameter, {})[parameter_text(value)] = None
+    inside = "; ".join(
+        f"{parameter} {', '.join(shortened(list(values)))}" for parameter, values in by_parameter.items()
+    )
     return f"{len(specs)} of `{name}` with {escaped(inside)}" if inside else f"{len(specs)} of `{name}`"
 
 
@@ -348,8 +350,8 @@ def commands() -> Mapping[str, Any]:
 
     from bandits.cli import app
 
-    found: Mapping[str, Any] = typer.main.get_command(app).commands  # type: ignore[attr-defined]  # it is a group
-    return found
+    by_name: Mapping[str, Any] = typer.main.get_command(app).commands  # type: ignore[attr-defined]  # it is a group
+    return by_name
 
 
 def command_line_page() -> str:

@@ -66,21 +66,21 @@ def main() -> int:
 def write_pages() -> None:
     """Every file of docs/ but its code, and every file that one of the pages links to."""
     waiting = [path for path in DOCS.rglob("*") if path.is_file() and path.suffix not in (".py", ".pyc")]
-    found = set(waiting)
+    reached = set(waiting)
     while waiting:
         file = waiting.pop()
-        page = BUILD / "pages" / place(file)
+        page = BUILD / "pages" / page_path(file)
         page.parent.mkdir(parents=True, exist_ok=True)
         if page.suffix != ".md":
             shutil.copy(file, page)
             continue
         page.write_text(text_of(file))
-        new = {target for target in linked(file) if target.is_file()} - found
-        found |= new
+        new = {target for target in linked(file) if target.is_file()} - reached
+        reached |= new
         waiting += new
 
 
-def place(file: Path) -> Path:
+def page_path(file: Path) -> Path:
     """Where a file of the repository lies among the pages of the site."""
     if file.is_relative_to(DOCS):
         inside = file.relative_to(DOCS)
@@ -102,12 +102,12 @@ def markdown(file: Path) -> str:
         return make_reference.pages()[file.name]
     if file.suffix == ".md":
         return file.read_text()
-    found = []
+    blocks = []
     for cell in json.loads(file.read_text())["cells"]:
         text = "".join(cell["source"])
-        found.append(text if cell["cell_type"] == "markdown" else f"```python\n{text}\n```")
-        found += map(shown, cell.get("outputs", ()))
-    return "\n\n".join(found) + "\n"
+        blocks.append(text if cell["cell_type"] == "markdown" else f"```python\n{text}\n```")
+        blocks += map(shown, cell.get("outputs", ()))
+    return "\n\n".join(blocks) + "\n"
 
 
 def shown(output: dict[str, Any]) -> str:
@@ -127,7 +127,7 @@ def text_of(file: Path) -> str:
         target = (file.parent / link[1]).resolve()
         if not target.is_file():  # code that looks like a link, or one that leads nowhere: the build says so
             return link[0]
-        return f"]({os.path.relpath(place(target), place(file).parent)}"
+        return f"]({os.path.relpath(page_path(target), page_path(file).parent)}"
 
     text = re.sub(r"`[^`\n]*`", lambda code: code[0].replace(r"\|", "|"), markdown(file))  # GitHub needs the "\"
     return LINK.sub(moved, text)
@@ -140,15 +140,15 @@ def navigation(page: Path) -> list[Any]:
 
 
 def entries(page: Path, text: str) -> list[Any]:
-    """Title and place of each page that a list names; of one that only lists others, these."""
-    found: list[Any] = []
+    """Title and path of each page that a list names; of one that only lists others, these."""
+    menu: list[Any] = []
     for title, target in re.findall(r"^- \[(.+?)\]\((.+?)\)", text, flags=re.M):
         file = (page.parent / target).resolve()
         if file.name == "README.md":
-            found += [str(place(file)), *entries(file, file.read_text())]
+            menu += [str(page_path(file)), *entries(file, file.read_text())]
         else:
-            found.append({title: str(place(file))})
-    return found
+            menu.append({title: str(page_path(file))})
+    return menu
 
 
 def toml(value: Any) -> str:
