@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Annotated, get_args
 from typer import Argument, Exit, Option
 
 from ..errors import BadParameter
+from ..text.labels import names_in
 from ..text.tables import print_table
 from ..text.terminal import print_json, say
 from .options import AsJson, Device, Plugins
@@ -82,10 +83,8 @@ def bench(
         bool,
         Option("--neural", help="Measure neural jobs: seeds per second in a batch, and one seed at a time."),
     ] = False,
-    arms: Annotated[
-        bool,
-        Option("--arms", help="Measure agents with 250, 1,000 and 4,000 arms. --only then names an agent."),
-    ] = False,
+    many_arms: Annotated[bool, Option("--many-arms", help="Measure agents with 250, 1,000 and 4,000 arms.")] = False,
+    agents: Annotated[list[str], Option(metavar="NAME,...", help="With --many-arms: these agents.")] = [],
     device: Device = "auto",
     as_json: AsJson = False,
 ) -> None:
@@ -95,9 +94,11 @@ def bench(
 
     Example: bandits bench --only W1
     """
+    if agents and not many_arms:
+        raise BadParameter("--agents works only with --many-arms")
     if neural:
-        if only or arms or horizon is not None:
-            wrong = "--only" if only else "--arms" if arms else "--horizon"
+        if only or many_arms or horizon is not None:
+            wrong = "--only" if only else "--many-arms" if many_arms else "--horizon"
             raise BadParameter(f"{wrong} does not work with --neural")
         from ..bench.neural import measure_neural, print_neural_bench
 
@@ -106,12 +107,13 @@ def bench(
         return
     if device != "auto":
         raise BadParameter("--device works only with --neural")
-    if arms:
-        if replications is not None or horizon is not None:
-            raise BadParameter(f"{'--horizon' if replications is None else '--replications'} does not work with --arms")
+    if many_arms:
+        if only or replications or horizon:
+            wrong = "--only" if only else "--replications" if replications else "--horizon"
+            raise BadParameter(f"{wrong} does not work with --many-arms")
         from ..bench.arms import measure_arms, print_arms_bench
 
-        grown = measure_arms(only, repeats=repeats)
+        grown = measure_arms(names_in(agents), repeats=repeats)
         print_json(grown) if as_json else print_arms_bench(grown)
         return
     from ..bench.rounds import measure, print_bench

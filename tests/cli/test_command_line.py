@@ -109,11 +109,11 @@ def test_bench_prints_the_ratio_to_its_floor(bandits):
     rows = bandits("bench", "--only", "W1", "--replications", 64, "--horizon", 64, "--repeats", 1, "--json").json
     (row,) = rows
     assert {"workload", "ns_per_run_step", "floor_ns", "ratio", "batch", "ns_of_few", "ns_of_many_arms"} <= set(row)
-    assert row["ratio"] == pytest.approx(row["ns_per_run_step"] / row["floor_ns"], rel=0.01)
+    assert row["ratio"] == pytest.approx(row["ns_per_run_step"] / row["floor_ns"], rel=0.01, abs=0.001)  # rounded
 
 
 def test_bench_shows_how_the_time_of_a_round_grows_with_the_arms(bandits):
-    rows = bandits("bench", "--arms", "--only", "ucb1", "--repeats", 1, "--json").json
+    rows = bandits("bench", "--many-arms", "--agents", "ucb1", "--repeats", 1, "--json").json
     assert [(row["agent"], row["arms"]) for row in rows] == [("ucb1", 250), ("ucb1", 1000), ("ucb1", 4000)]
     assert all(row["us_per_round"] > 0 for row in rows)
 
