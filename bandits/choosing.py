@@ -12,8 +12,6 @@ from typing import Any
 import numpy as np
 
 from .errors import BadParameter
-from .protocol import method
-from .registry import lookup
 from .results.log import Log
 from .simulation.experiment import Experiment
 from .simulation.specs import Spec, agent, environment
@@ -72,7 +70,7 @@ class Situation:
     def experiment(self, agents: Sequence[Spec] | None, replications: int, seed: int) -> Experiment:
         """These agents, or else `algorithms`, on so many random problems."""
         agents = agents or self.algorithms
-        if stops := [spec.label for spec in agents if method(lookup("agent", spec.name).target, "answer")]:
+        if stops := [spec.label for spec in agents if spec.gives_answers]:
             raise BadParameter(
                 f"--agents: {stops[0]} stops as soon as it knows the best arm, and serves no visitors then"
             )
