@@ -27,7 +27,7 @@ __all__ = ["Costs", "check_room", "predict"]
 
 MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand for the others
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
-START_S = 1.0  # until worker processes play
+START_S = 1.0  # to load the program and its compiled code
 CELL_S = 0.007  # to plan a cell, and to write its file
 FILE_BYTES = 1800  # of a file of the log, beside its rows
 ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
@@ -41,7 +41,7 @@ class Costs:
         cells: Number of cells.
         measured: How many of them were played for a moment.
         replications: Replications of all cells together.
-        core_seconds: Time of one core for all.
+        core_seconds: Time of one core for all, with the start of the program.
         wall_s: Time on ``workers`` cores.
         workers: Processes that play.
         tasks: Pieces that the work is cut into; each writes a file.
@@ -95,8 +95,8 @@ def predict(
         cells=len(cells),
         measured=len(chosen),
         replications=sum(len(share) for _, share, _ in work),
-        core_seconds=seconds,
-        wall_s=seconds if serial else START_S + _wall(seconds, longest, workers),
+        core_seconds=START_S + seconds,
+        wall_s=START_S + (seconds if serial else _wall(seconds, longest, workers)),
         workers=workers,
         tasks=tasks,
         log_bytes=tasks * FILE_BYTES + round(sum(len(share) * estimate.size for _, share, estimate in work)),

@@ -32,7 +32,7 @@ def test_the_prediction_is_that_of_the_run(tmp_path):
     run = start(STUDY, tmp_path / "run", ONE)
     spent = time.process_time() - begun
     files = list(Path(run.place).glob("log/*/*.parquet"))
-    assert predicted.core_seconds == pytest.approx(spent, rel=0.5)
+    assert predicted.core_seconds - costs.START_S == pytest.approx(spent, rel=0.5)  # this process has started
     assert predicted.log_bytes == pytest.approx(sum(file.stat().st_size for file in files), rel=0.1)
     assert predicted.tasks == len(files)
 
