@@ -48,3 +48,8 @@ def test_the_protocol_names_all_that_anybody_asks_an_agent_or_environment_for():
     assert {"answer", "holds", "renewed", "state_size"} <= asked
     named = set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", Path(protocol.__file__).read_text(), flags=re.M))
     assert asked - named == set()
+
+
+def test_truth_values_and_integers_of_numpy_declare_as_those_of_python():
+    assert Abilities.of(type("Told", (), {"uses_horizon": np.True_})).uses_horizon
+    assert Traits.of(type("Table", (), {"most_rounds": np.int64(7)})).most_rounds == 7

@@ -47,7 +47,7 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     player = cell.build_agent(world, Streams(seed, 2))
     policy: Any = player.agent if isinstance(player, Late) else player
     index, n_arms = method(policy, "index"), world.problem.n_arms
-    if index is None or not isinstance(getattr(policy, "mean", None), np.ndarray):
+    if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
         raise BadParameter(f"{environment.label} has {n_arms} arms: at most {MOST} can be told apart in a figure")

@@ -20,7 +20,7 @@ from functools import cached_property
 from itertools import product
 from typing import TYPE_CHECKING, Any
 
-from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError
+from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
 from ..protocol import Problem, method
 from .blocks import block_of
 from .cell import Cell, LeftOut
@@ -212,13 +212,12 @@ class Experiment:
             except excused as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
-            remarks = method(env, "remarks")
             for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
                 cell = Cell(env_spec, agent_spec, *shared)
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
-                        for remark in remarks(player) if remarks else ():
+                        for remark in _remarks(env, player):
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
                 except (UnsupportedProblem, *excused) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
@@ -332,3 +331,13 @@ class Experiment:
             block=data.get("block", 1),
             tied=data.get("tied", ()),
         )
+
+
+def _remarks(environment: Any, player: Any) -> list[str]:
+    """What a user should read before the two play. The run does not ask again, so a failure is said here."""
+    try:
+        return list(remarks(player)) if (remarks := method(environment, "remarks")) else []
+    except BanditsError:
+        raise
+    except Exception as error:
+        return [f"remarks(agent) of the environment failed: {in_one_line(error)}"]

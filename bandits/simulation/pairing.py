@@ -139,6 +139,8 @@ def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
 
 def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon: int) -> None:
     """Refuse late rewards where they make no sense, or where none would ever count."""
+    if problem.n_learners is not None and not spec.arrivals and method(player, "played"):
+        raise BadParameter(f"agent {agent.label} has a method played, which a population cannot have: use update")
     if problem.n_learners is not None:
         raise BadParameter(f"rewards of {spec.label} cannot be late: learners gossip as they learn")
     if problem.episode is not None and spec.arrivals:

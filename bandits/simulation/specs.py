@@ -251,7 +251,7 @@ def _without_files(spec: Spec) -> dict[str, Any]:
         BadParameter: A file cannot be read, or an object is not what it should be.
     """
     target = lookup(spec.kind, spec.name).target
-    resolve = getattr(target, "resolve", dict)
+    resolve = method(target, "resolve") or dict
     try:
         given = {name: plain(value) for name, value in resolve(spec.given).items()}
         return given if spec.kind != "environment" or "delay" in _keywords(target) else Arrivals.resolve(given)

@@ -29,7 +29,7 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem, method
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
@@ -234,7 +234,7 @@ class Collaborative(BaseEnvironment):
 
     def watch(self, agent: Any) -> None:
         """Log from now on which learners hold their bandit's best arm, if the agent says so."""
-        self._holds = getattr(agent, "holds", None)
+        self._holds = method(agent, "holds")
 
     def log(self, t: int) -> dict[str, Any]:
         """Cumulative messages and bits of each learner, and whether it holds its bandit's best arm, each (N, B)."""
@@ -253,13 +253,14 @@ class Collaborative(BaseEnvironment):
 
     def remarks(self, agent: Any) -> list[str]:
         """Name the learners that a bandit's best arm cannot reach, and pass on what the agent remarks."""
-        lines = list(getattr(agent, "remarks", ()))
-        keeps = getattr(agent, "keeps", None)
+        remarks = getattr(agent, "remarks", None)
+        lines = list(remarks) if isinstance(remarks, list | tuple) else []
+        keeps = method(agent, "keeps")
         if keeps is None:
             return lines
         edges = self.gossip > 0
         contacts = getattr(agent, "contacts", None)
-        edges = edges if contacts is None else edges | contacts
+        edges = edges | (contacts != 0) if np.shape(contacts) == edges.shape else edges
         if Abilities.of(agent).knows_bandits:
             edges = edges & (self.bandit[:, None] == self.bandit)
         best = (self._gaps == 0.0)[self.bandit]

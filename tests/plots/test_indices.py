@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits import agent, environment
+from bandits import agent, environment, register_agent
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.plots import draw_indices
 
@@ -39,3 +39,18 @@ def test_late_rewards_show_when_they_arrive(name):
 def test_what_cannot_be_drawn_is_said(env, name, error, message):
     with pytest.raises(error, match=message):
         draw_indices(env, agent(name))
+
+
+def test_an_index_without_pulls_is_not_drawn():
+    class Uncounted:
+        def __init__(self, problem, streams):
+            self.mean = np.zeros((problem.n_arms, streams.size))
+
+        def index(self, t, out):
+            out[:] = self.mean
+
+        act = update = index
+
+    register_agent("uncounted")(Uncounted)
+    with pytest.raises(UnsupportedProblem, match="no index to draw"):
+        draw_indices(COINS, agent("uncounted"))

@@ -8,6 +8,8 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Policy, Problem, agent, environment, register_agent, register_environment, simulate
+from bandits.agents import IsolatedUCB
+from bandits.errors import BadParameter
 from bandits.protocol import Agent, Environment
 
 METHODS = {
@@ -70,3 +72,27 @@ def test_data_with_the_names_of_optional_methods_changes_nothing(value):
     assert late.summary()["regret"].tolist() == [2.0]
     policy = Policy(agent("counting"), Problem(n_arms=2))
     assert (policy.act().arm, policy.answer(), policy.leading(), policy.phases) == (1, None, None, ())
+
+
+@pytest.mark.parametrize("value", [3, np.zeros(100), "word", np.log], ids=repr)
+def test_data_under_the_names_that_a_population_is_asked_for_changes_nothing(value):
+    names = dict.fromkeys(["holds", "keeps", "contacts", "remarks", "resolve"], value)
+    register_agent("noting_learners")(type("Noting", (IsolatedUCB,), names))
+    log = simulate(
+        environment("collaborative"), [agent("isolated_ucb"), agent("noting_learners")], horizon=50, replications=2
+    )
+    assert log.summary()["regret"].nunique() == 1
+
+
+def test_remarks_that_fail_are_said_and_the_play_goes_on():
+    register_agent("plain")(Turns)
+    register_environment("stammering")(type("Stammering", (Steps,), {"remarks": lambda self, agent: 1 / 0}))
+    with pytest.warns(UserWarning, match="remarks.*ZeroDivisionError"):
+        log = simulate(environment("stammering"), agent("plain"), horizon=5, replications=2)
+    assert log.summary()["regret"].tolist() == [2.0]
+
+
+def test_a_population_with_played_is_told_which_method_is_in_the_way():
+    register_agent("eager_learners")(type("Eager", (IsolatedUCB,), {"played": lambda self, t, action: None}))
+    with pytest.raises(BadParameter, match="method played"):
+        simulate(environment("collaborative"), agent("eager_learners"), horizon=5, replications=2)
