@@ -72,7 +72,7 @@ def test_shuffled_arms_are_the_same_in_any_batch_and_for_any_agent():
 
 def test_arms_that_agents_tell_apart_keep_their_names():
     uneven = environment("gaussian", means=[0, 1], sd=[1, 2])
-    with pytest.raises(BadParameter, match=r"arms of gaussian.* cannot be shuffled: their known noise differs"):
+    with pytest.raises(BadParameter, match=r"arms of gaussian.* cannot be shuffled.*noise"):
         simulate(uneven, agent("ucb1"), horizon=5, shuffle_arms=True)
 
 

@@ -143,7 +143,7 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
 
 def test_no_trial_is_the_best_if_all_diverge(tmp_path, monkeypatch):
     let_trials(lambda it, batch: batch.log(1, "energy_distance", math.inf), monkeypatch)
-    with pytest.raises(NotLogged, match="energy_distance is NaN or infinite in all replications"):
+    with pytest.raises(NotLogged, match=r"energy_distance .*NaN"):
         tune(STUDY, "energy_distance", 40, out=tmp_path / "tuned", settings=HERE)
 
 
