@@ -259,8 +259,8 @@ class Collaborative(BaseEnvironment):
         if keeps is None:
             return lines
         edges = self.gossip > 0
-        contacts = getattr(agent, "contacts", None)
-        edges = edges | (contacts != 0) if np.shape(contacts) == edges.shape else edges
+        if isinstance(contacts := getattr(agent, "contacts", None), np.ndarray) and contacts.shape == edges.shape:
+            edges = edges | (contacts != 0)
         if Abilities.of(agent).knows_bandits:
             edges = edges & (self.bandit[:, None] == self.bandit)
         best = (self._gaps == 0.0)[self.bandit]
