@@ -41,24 +41,35 @@ class Compiled(partial[Any]):
     @cached_property
     def machine_code(self) -> Any:
         """What ``numba.njit`` returns: it compiles for each new combination of types, or finds that on disk."""
+        compiled = self._dispatcher(
+            forceinline=False
+        )  # else its code would be made twice: once more inside the wrapper
+        self._hold(compiled)
+        return compiled
+
+    @cached_property
+    def _for_kernels(self) -> Any:
+        """The same for compiled callers. For a small function, the wrapper that Python needs takes most of the time."""
+        return self._dispatcher(no_cpython_wrapper=True) if self.options["forceinline"] else self.machine_code
+
+    def _dispatcher(self, **options: Any) -> Any:
         from numba import config, njit
         from numba.core.types.misc import unliteral
 
         from .kernel_cache import KernelCache
 
-        compiled = njit(error_model="numpy", no_cfunc_wrapper=True, **self.options)(self.py_func)
+        compiled = njit(error_model="numpy", no_cfunc_wrapper=True, **(self.options | options))(self.py_func)
         if not config.DISABLE_JIT:
             compiled._cache = KernelCache(compiled)
             find = compiled.get_call_template  # numba would compile it again for each constant that it is called with
             compiled.get_call_template = lambda args, names: find([unliteral(each) for each in args], names)
             compiled.compile = partial(_undisturbed, compiled.compile)
-        self._hold(compiled)
         return compiled
 
     @property
     def _numba_type_(self) -> Any:
         """How numba sees it in the functions that it compiles."""
-        return self.machine_code._numba_type_
+        return self._for_kernels._numba_type_
 
     def __reduce__(self) -> str | tuple[Any, ...]:
         """Travel by name if it is one of the package's, else as the Python function: others compile for themselves."""
