@@ -104,12 +104,10 @@ def absorb(
 ) -> None:
     """Update sum, pulls, mean and width of the arm that was played; ``inverse_roots[n]`` is 1 / sqrt(n)."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
-        n, total = pulls[a, b] + 1.0, reward_sum[a, b] + reward[i]
-        pulls[a, b] = n
-        reward_sum[a, b] = total
-        mean[a, b] = total / n
-        width[a, b] = inverse_roots[unsigned(n)] if n < inverse_roots.size else 1.0 / np.sqrt(n)
+        j = unsigned(action[i]) * unsigned(mean.shape[1]) + lane_of(i, lanes)  # one product for four arrays
+        n, total = pulls.flat[j] + 1.0, reward_sum.flat[j] + reward[i]
+        pulls.flat[j], reward_sum.flat[j], mean.flat[j] = n, total, total / n
+        width.flat[j] = inverse_roots[unsigned(int(n))] if n < inverse_roots.size else 1.0 / np.sqrt(n)
 
 
 @register_agent("ucb1", source="Auer et al. (2002), Fig. 1")

@@ -9,7 +9,7 @@ import numpy as np
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.correlations import correlated, positions_in_a_row, root_of_correlations
-from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.kernels import inline, unsigned
 from bandits.numerics.philox import NORMAL_SERIES, UNIFORM_SERIES, Key
 from bandits.numerics.streams import Stream, Streams, fill_normal_series, fill_uniform_series
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray
@@ -133,7 +133,7 @@ def _finite(means: FloatArray) -> FloatArray:
     return means
 
 
-@kernel
+@inline
 def gaussian_round(
     means: FloatArray,
     gaps: FloatArray,
@@ -151,7 +151,7 @@ def gaussian_round(
         regret[b] = gaps[a, b * per_lane]
 
 
-@kernel
+@inline
 def bernoulli_round(
     means: FloatArray,
     gaps: FloatArray,
@@ -168,7 +168,7 @@ def bernoulli_round(
         regret[b] = gaps[a, b * per_lane]
 
 
-@kernel
+@inline
 def draw_and_play(
     means: FloatArray, gaps: FloatArray, sd: FloatArray, key: Key, noise: FloatArray, since: IntArray,
     t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
