@@ -21,7 +21,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._rewards import noise_or_unit_interval
 
-__all__ = ["Evidence", "negative_entropy", "safe_log"]
+__all__ = ["Evidence", "log_above", "negative_entropy", "safe_log"]
 
 
 @inline
@@ -34,6 +34,12 @@ def safe_log(x: float) -> float:
 def negative_entropy(p: float) -> float:
     """``p log p + (1 - p) log(1 - p)`` for p in [0, 1]."""
     return p * safe_log(p) + (1.0 - p) * safe_log(1.0 - p)
+
+
+@inline
+def log_above(x: float, y: float) -> float:
+    """Upper bound on log(x / y), x and y positive, too large by about ``(x / y - 1)^4 / 36``: a Pade approximant."""
+    return (x - y) * (x + 5.0 * y) / (y * (4.0 * x + 2.0 * y))
 
 
 @kernel

@@ -3,10 +3,14 @@
 Between the largest and the second largest index lies a mark, and the leader is played while its index stays above the
 mark and all others below. Indices of KL-UCB and Bayes-UCB grow with the round, and are concave functions of a *level*,
 about log(t). So the tangent at an arm's last index bounds its later ones until the arm is played again. When the mark
-fails, only arms whose bound is the largest need their index.
+fails, only arms whose bound is the largest need a closer look.
 
 In each round the mark fails in a few replications. These are searched together, step by step: one alone would wait for
 each logarithm before it could start the next.
+
+The leader's record is also kept beside its mark, in rows that a vectorised loop updates. In the compiled loop, the
+agent's arrays of all arms get it only when the mark fails, and after the last round. There the tangent at the failed
+mark bounds the old leader, which saves a comparison.
 """
 
 from __future__ import annotations
@@ -15,7 +19,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits.numerics.kernels import HUGE, inline, lane_of, unsigned
+from bandits.numerics.arrays import zeros
+from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, unsigned
 from bandits.protocol import FloatArray, IntArray
 
 from ._index import add_reward
@@ -23,13 +28,11 @@ from ._index import add_reward
 __all__ = [
     "MARGIN",
     "Known",
+    "Leaders",
     "Unnamed",
-    "add_rewards",
     "forget",
-    "mark_between",
+    "kernels_of",
     "nothing_known",
-    "scratch_for",
-    "search_with",
     "start_anew",
     "top_two",
 ]
@@ -38,14 +41,16 @@ MARGIN = 1e-13  # more than the rounding of a bound
 _UNPLAYED = 3.0  # above every index
 _PLAYED = 2.0  # an arm whose record has changed: nothing is known of its index
 _MARK = 0.25  # where the mark lies between the second largest index and the largest
-_COMPARISONS = 3  # with marks, before indices are computed
+_COMPARISONS = 4  # with marks, before indices are computed
+_VECTOR = 8  # comparisons are made in multiples of this: a vectorised loop would take the rest one by one
+_MEMO = 64  # indices that lanes share in a round: early on, their arms have few different records
 
 
 Unnamed = tuple[Any, ...]  # of named tuples, numba takes microseconds in each call to find out the type
 
 
 class Known(NamedTuple):
-    """Bounds on the index of every arm that hold until it is played again, shapes (K, B), one replication's together.
+    """Bounds on the index of every arm that hold until it is played again, shapes (B, K).
 
     Attributes:
         least: The index when it was last computed: it grows with the level.
@@ -59,27 +64,51 @@ class Known(NamedTuple):
 
 
 def nothing_known(n_arms: int, size: int) -> Unnamed:
-    """`Known` of arms that were never played: above all others, and all the same."""
+    """`Known` as agents keep it, (K, B), of arms that were never played: above all others, and all the same."""
     unplayed, flat = np.full((size, n_arms), _UNPLAYED), np.zeros((size, n_arms))
     return unplayed.T, unplayed.copy().T, flat.T
 
 
-def scratch_for(n_arms: int, size: int) -> Unnamed:
-    """Room for a search in every lane: their numbers, (B,), their bounds, (B, K), and nine more numbers of each."""
-    return np.zeros(size, dtype=np.int64), np.zeros((size, n_arms)), *np.zeros((9, size))
+class Leaders:
+    """The marks of a batch, and room for a search.
+
+    Args:
+        lead_type: See `kernels_of`.
+        n_arms: Number of arms K.
+        size: Number of replications B.
+
+    Attributes:
+        scratch: Where marks fail, the numbers of these lanes, the bounds of one, rows, and indices that they share.
+    """
+
+    def __init__(self, lead_type: Any, n_arms: int, size: int) -> None:
+        self._lead = zeros((len(lead_type._fields), 1, size))  # the engine would take the rows of a matrix for arms
+        self._lead[lead_type._fields.index("limit")] = -HUGE
+        self._behind, rows = zeros(1, np.int64), zeros((11, size + -size % _VECTOR))
+        self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO))
+
+    def state(self, agent: Any) -> Unnamed:
+        """The arguments that both kernels begin with."""
+        least, anchor, slope = agent.known  # their own type changes with one arm or lane, which would compile again
+        return (agent.mean, agent.pulls, agent.reward_sum), (least.T, anchor.T, slope.T), self._lead, self._behind
+
+
+@inline
+def _note(known: Known, a: int, b: int, least: float, anchor: float, slope: float) -> None:
+    known.least[b, a], known.anchor[b, a], known.slope[b, a] = least, anchor, slope
 
 
 @inline
 def forget(known: Known, a: int, b: int) -> None:
     """Arm a of lane b was played. Mostly it was in the round before, too: to see that costs less than to write."""
-    if known.anchor[a, b] != _PLAYED:
-        known.least[a, b], known.anchor[a, b], known.slope[a, b] = 0.0, _PLAYED, 0.0
+    if known.anchor[b, a] != _PLAYED:
+        _note(known, a, b, 0.0, _PLAYED, 0.0)
 
 
 @inline
 def start_anew(known: Known, a: int, b: int) -> None:
     """Arm a of lane b counts as never played."""
-    known.least[a, b], known.anchor[a, b], known.slope[a, b] = _UNPLAYED, _UNPLAYED, 0.0
+    _note(known, a, b, _UNPLAYED, _UNPLAYED, 0.0)
 
 
 @inline
@@ -97,106 +126,174 @@ def top_two(bound: FloatArray) -> tuple[int, float]:
 
 
 @inline
-def mark_between(second: float, largest: float) -> float:
-    """Choose a point that the largest index exceeds, and no other; the largest itself if it has no lead."""
-    return second + _MARK * (largest - second) if largest > second else largest
-
-
-@inline
-def others_stay_below(known: Known, mark: float, leader: int, b: int) -> float:
-    """Level up to which the bounds of the other arms stay below the mark."""
-    level = np.inf
-    for k in range(known.slope.shape[0]):
-        reached = (mark - known.anchor[k, b]) / known.slope[k, b]
-        level = reached if reached < level and k != leader else level
+def _others_stay_below(known: Known, mark: float, leader: int, b: int) -> float:
+    """Level up to which the bounds of the other arms stay below the mark. Those of the leader are forgotten."""
+    level, known.anchor[b, leader], known.slope[b, leader] = np.inf, -1.0, 0.0  # it never reaches the mark
+    for k in range(known.slope.shape[1]):
+        reached = (mark - known.anchor[b, k]) / known.slope[b, k]
+        level = reached if reached < level else level
+    forget(known, leader, b)
     return level
 
 
 @inline
-def add_rewards(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Known, limit: FloatArray,
-    leader: IntArray, action: IntArray, reward: FloatArray, lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb rewards. That of another arm than the leader ends the mark; a leader with a mark has no bounds to lose."""
-    for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
-        add_reward(mean, pulls, reward_sum, a, b, reward[i])
-        if action[i] != leader[b] or limit[b] == -HUGE:
-            forget(known, a, b)
-            limit[b] = -HUGE
+def _catch_up(record: Unnamed, known: Known, a: int, b: int, total: float, n: float) -> None:
+    """Arm a of lane b was played: n times in all, for this sum of rewards."""
+    mean, pulls, reward_sum = record
+    mean[a, b], pulls[a, b], reward_sum[a, b] = total / n, n, total
+    forget(known, a, b)
 
 
-def search_with(compare: Any, index_of: Any, begin_lead: Any) -> Any:
-    """Make the kernel that finds the arm with the largest index, the lowest of equals, and a mark that says why.
+def kernels_of(
+    lead_type: Any, level_of: Any, holds: Any, follow: Any,
+    near: Any, compare: Any, index_of: Any, begin_lead: Any, end_lead: Any,
+) -> tuple[Any, Any]:  # fmt: skip  # arguments in rows that belong together
+    """Make the kernels ``act`` and ``learn`` of an agent, from compiled functions about one lane.
 
     One comparison says whether an index exceeds a mark, and bounds it if it does not. The index itself takes several,
-    and is computed only where that does not tell the largest ones apart. The three functions are compiled, and take an
-    arm's *record* first: the sum of its rewards, its pulls, its level (the common one and its offset), and ``hint``.
+    and is computed only where that does not tell the largest ones apart. Below, ``total`` is the sum of an arm's
+    rewards, and ``own`` is its level: the common one and its offset.
 
     Args:
-        compare: ``(*record, largest, second)``, with the two largest bounds, returns a mark, the level at which the
-            index reaches it, how wrong that level may be, and the slope of the index there. A negative slope says that
-            the index is above the mark at every level, and NaN that the comparison has failed.
-        index_of: ``(*record)`` returns the index, and a tangent: its value at the arm's level, and its slope.
-        begin_lead: ``(lead, b, sum, pulls, *what compare returned)`` notes why an arm leads in lane b.
+        lead_type: Named tuple of six or seven rows (B,) that say why the leader leads. It has ``mark``, ``total``,
+            ``pulls``, ``limit`` (the level up to which the other indices stay below the mark, -HUGE if there is none),
+            and ``offset`` if arms have one.
+        level_of: ``(t, parameter)`` returns the common level.
+        holds: ``(lead, b, level)`` says whether the leader of lane b is still above its mark.
+        follow: ``(lead, b, reward)`` absorbs a reward of the leader.
+        near: ``(total, pulls, own)`` returns about the index.
+        compare: ``(total, pulls, mark)`` returns the mark, which it may move, the level at which the index reaches it,
+            how wrong that level may be, the slope of the index there, and a ``proof``. A negative slope says that the
+            index is above the mark at every level, and NaN that the comparison has failed.
+        index_of: ``(total, pulls, own)`` returns the index, and a tangent: its value at that level, and its slope.
+        begin_lead: ``(lead, b, proof, error, slope)`` notes why an arm is above its mark.
+        end_lead: ``(lead, b, level)`` returns ``anchor`` and ``slope`` of the leader, if the slope is positive.
     """
+    n_rows = len(lead_type._fields)
 
     @inline
-    def search(
-        reward_sum: FloatArray, pulls: FloatArray, offset: FloatArray | None, known: Known, lead: Any,
-        level: float, hint: float, expiry: float, scratch: Unnamed, m: int, action: IntArray,
+    def named(rows: FloatArray) -> Any:
+        """One array is passed faster than seven."""
+        each = rows[0, 0], rows[1, 0], rows[2, 0], rows[3, 0], rows[4, 0], rows[5, 0], rows[n_rows - 1, 0]
+        return lead_type(*each[:n_rows])
+
+    @kernel
+    def settle(
+        record: Unnamed, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
+        level: float, b: int,
+    ) -> tuple[int, float]:  # fmt: skip  # arguments in rows that belong together
+        """`top_two` of the bounds of lane b, once the largest is an index."""
+        _, pulls, reward_sum = record
+        while True:
+            a, second = top_two(bound)
+            if known.least[b, a] == bound[a]:
+                return a, second
+            total, n, own = reward_sum[a, b], pulls[a, b], level if offset is None else level + offset[a, b]
+            j = int(11.0 * n + total) % _MEMO
+            if memo[0, j] != n or memo[1, j] != total or memo[2, j] != own:
+                memo[0, j], memo[1, j], memo[2, j] = n, total, own
+                memo[3, j], memo[4, j], memo[5, j] = index_of(total, n, own)
+            index, tangent, rise = memo[3, j], memo[4, j], memo[5, j]
+            for k in range(bound.size):  # all with this record: often many, where there are many arms
+                if k == a or (pulls[k, b] == n and reward_sum[k, b] == total):  # the total may be NaN
+                    bound[k] = index
+                    _note(known, k, b, index, tangent + MARGIN - rise * level, rise)
+
+    @inline
+    def act(
+        record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray,
+        offset: FloatArray | None, scratch: Unnamed, parameter: Any, t: int, action: IntArray,
     ) -> None:  # fmt: skip  # arguments in rows that belong together
-        """Write the leaders of the first m lanes of the scratch; their marks end at the level ``expiry``."""
-        lanes, bounds, total, n, own, largest, second, mark, needed, error, slope = scratch
-        n_arms = len(pulls)
+        """Replace the leaders ``action`` (B,) whose marks fail by the arm with the largest index, the lowest of equals.
+
+        ``record`` is mean, pulls and sum of every arm; ``behind[0]`` says that it lacks rewards of the leaders.
+        """
+        known, lead, level, (_, pulls, reward_sum) = Known(*known), named(leads), level_of(t, parameter), record
+        failed, lanes, bound, rows, memo = scratch
+        if offset is not None and not behind[0]:
+            for b in range(action.size):
+                lead.offset[b] = offset[unsigned(action[b]), b]
+        for b in range(action.size):
+            failed[b] = not (holds(lead, b, level) & (level < lead.limit[b]))
+        m = 0
+        for b in range(action.size):  # without a branch, which nobody could predict
+            lanes[unsigned(m)] = b
+            m += failed[b]
+        if not m:
+            return
+        for j in range(_MEMO):  # the engine may have reset some of its numbers, for an arm that was replaced
+            memo[0, j] = 0.0
+        tries, total, n, own, largest, second = rows[0], rows[1], rows[2], rows[3], rows[4], rows[5]
+        mark, needed, error, slope, proof = rows[6], rows[7], rows[8], rows[9], rows[10]
         for i in range(m):
-            b = unsigned(lanes[i])
-            lead.limit[b] = -HUGE
-            for k in range(n_arms):
-                bounds[i, k] = known.anchor[k, b] + known.slope[k, b] * level
-        comparisons = 0
+            lane = unsigned(lanes[i])
+            a = unsigned(action[lane])
+            if behind[0]:  # not in a service: a policy saves no marks, so the bounds that it saves must not use them
+                _catch_up(record, known, a, lane, lead.total[lane], lead.pulls[lane])
+                anchor, rise = end_lead(lead, lane, level)
+                if lead.limit[lane] > -HUGE and 0.0 < rise < HUGE:
+                    _note(known, a, lane, 0.0, anchor + MARGIN, rise)
+            lead.limit[lane], tries[i] = -HUGE, 0.0
         while m:
             for i in range(m):
-                b = unsigned(lanes[i])
-                action[b], second[i] = top_two(bounds[i])
-                a = unsigned(action[b])
-                total[i], n[i], largest[i] = reward_sum[a, b], pulls[a, b], bounds[i, a]
-                own[i] = level if offset is None else level + offset[a, b]
+                lane = unsigned(lanes[i])
+                for k in range(bound.size):
+                    bound[k] = known.anchor[lane, k] + known.slope[lane, k] * level
+                top, below = top_two(bound)
+                if tries[i] >= _COMPARISONS or bound[unsigned(top)] == below < 1.0:
+                    top, below = settle(record, offset, known, bound, memo, level, lane)
+                action[lane], largest[i], second[i] = top, bound[unsigned(top)], below
             for i in range(m):
-                mark[i], needed[i], error[i], slope[i] = compare(total[i], n[i], own[i], hint, largest[i], second[i])
+                lane = unsigned(lanes[i])
+                a = unsigned(action[lane])
+                total[i], n[i] = lead.total[lane], lead.pulls[lane] = reward_sum[a, lane], pulls[a, lane]
+                own[i] = level if offset is None else level + offset[a, lane]
+                if offset is not None:
+                    lead.offset[lane] = offset[a, lane]
+                high = largest[i] if largest[i] < 1.0 or n[i] == 0.0 else near(total[i], n[i], own[i])
+                mark[i] = min(high, second[i] + _MARK * (high - second[i]))
+            for i in range(m + -m % _VECTOR):
+                mark[i], needed[i], error[i], slope[i], proof[i] = compare(total[i], n[i], mark[i])
             undecided = 0
             for i in range(m):
-                b = unsigned(lanes[i])
-                a, above = unsigned(action[b]), second[i] + MARGIN
-                is_index = known.least[a, b] == largest[i]
+                lane = unsigned(lanes[i])
+                a, above = unsigned(action[lane]), second[i] + MARGIN
+                is_index = known.least[lane, a] == largest[i]
                 if is_index and not above < largest[i] < 1.0:  # as large as another, or never played
                     continue
                 if mark[i] > above and (slope[i] < 0.0 or (slope[i] > 0.0 and needed[i] + error[i] < own[i])):
-                    begin_lead(lead, b, total[i], n[i], mark[i], needed[i], error[i], slope[i])
-                    lead.limit[b] = min(others_stay_below(known, mark[i], a, b), expiry)
+                    lead.mark[lane], lead.limit[lane] = mark[i], _others_stay_below(known, mark[i], a, lane)
+                    begin_lead(lead, lane, proof[i], error[i], slope[i])
+                elif not is_index:
+                    bounded = own[i] > 0.0 and 0.0 < slope[i] < HUGE
+                    if bounded:
+                        anchor = mark[i] + (own[i] - level - needed[i] + error[i]) * slope[i]
+                        _note(known, a, lane, 0.0, anchor + MARGIN, slope[i])
+                    lanes[undecided], tries[undecided] = lane, tries[i] + 1.0 if bounded else _COMPARISONS
+                    undecided += 1
+            m = undecided
+
+    @inline
+    def learn(
+        record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray, leader: IntArray, last: int,
+        t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
+    ) -> None:  # fmt: skip  # arguments in rows that belong together
+        """Absorb rewards. If the leaders are played up to a round ``last``, the record can wait until then.
+
+        Else ``last`` is 0, and a reward of another arm ends the mark. A leader with a mark has no bounds to lose.
+        """
+        known, lead, behind[0] = Known(*known), named(leads), t < last
+        for i in range(action.size):
+            follow(lead, lane_of(i, lanes), reward[i])
+        if t >= last:
+            for i in range(action.size):
+                a, b = unsigned(action[i]), lane_of(i, lanes)
+                if last:
+                    _catch_up(record, known, a, b, lead.total[b], lead.pulls[b])
+                    continue
+                add_reward(record[0], record[1], record[2], a, b, reward[i])
+                if action[i] != leader[b] or lead.limit[b] == -HUGE:
                     forget(known, a, b)
-                    continue
-                if is_index:
-                    continue
-                if comparisons < _COMPARISONS and own[i] > 0.0 and 0.0 < slope[i] < HUGE:
-                    bounds[i, a] = mark[i] + (own[i] - needed[i] + error[i]) * slope[i] + MARGIN
-                    _note(known, a, b, 0.0, bounds[i, a], slope[i], level)
-                else:
-                    index, tangent, rise = index_of(total[i], n[i], own[i], hint)
-                    for k in range(n_arms):  # all with this record: often many, where there are many arms
-                        if pulls[k, b] == n[i] and reward_sum[k, b] == total[i]:
-                            bounds[i, k] = index
-                            _note(known, k, b, index, tangent + MARGIN, rise, level)
-                lanes[undecided] = b
-                for k in range(n_arms):
-                    bounds[undecided, k] = bounds[i, k]
-                undecided += 1
-            m, comparisons = undecided, comparisons + 1
+                    lead.limit[b] = -HUGE
 
-    return search
-
-
-@inline
-def _note(known: Known, a: int, b: int, least: float, most: float, slope: float, level: float) -> None:
-    """The index of arm a in lane b lies between two numbers at this level, and grows with this slope at most."""
-    known.least[a, b], known.anchor[a, b], known.slope[a, b] = least, most - slope * level, slope
+    return act, learn

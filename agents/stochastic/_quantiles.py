@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bandits.numerics.kernels import exp, inline, kernel, log
+from bandits.numerics.kernels import exp, inline, kernel, log, polynomial
 
 __all__ = [
     "beta_tail",
@@ -42,6 +42,12 @@ def stirling_rest(x: float) -> float:
         return series / y
     product = x * (x + 1.0) * (x + 2.0) * (x + 3.0) * (x + 4.0) * (x + 5.0) * (x + 6.0) * (x + 7.0)
     return series / y + (x - 0.5) * log(y / x) + log(y * y * y * y * y * y * y * y / product) - 8.0
+
+
+@inline
+def _near_stirling_rest(x: float) -> float:
+    """`stirling_rest` within 2e-7, without logarithms: the best polynomial of degree 4 in 1 / x."""
+    return polynomial(1.0 / x, (0.000739982, -0.003044664, 3.2914e-05, 0.0833334, 0.0))
 
 
 class Fraction(NamedTuple):
@@ -79,10 +85,9 @@ def _has_settled(fraction: Fraction, precision: float) -> bool:
 
 
 @inline
-def _tail_of(terms: Fraction, x: float, a: float, b: float) -> tuple[float, float]:
+def _tail_of(terms: Fraction, x: float, a: float, b: float, rest: float) -> tuple[float, float]:
     """The tail is ``x^a y^b / (B(a, b) F)``, with y = 1 - x and the continued fraction F."""
     y, n, fraction = 1.0 - x, a + b, terms.above / terms.below
-    rest = stirling_rest(n) - stirling_rest(a) - stirling_rest(b)
     log_tail = a * log(x * n / a) + b * log(y * n / b) + 0.5 * log(a * b / (2.0 * np.pi * n * fraction * fraction))
     return log_tail + rest, fraction / (x * y)
 
@@ -104,16 +109,20 @@ def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, fl
             break
         if terms.below > 1e100:
             terms = Fraction(1e-100 * terms[0], 1e-100 * terms[1], 1e-100 * terms[2], 1e-100 * terms[3], *terms[4:])
-    return _tail_of(terms, x, a, b)
+    return _tail_of(terms, x, a, b, stirling_rest(a + b) - stirling_rest(a) - stirling_rest(b))
 
 
 @inline
 def far_beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, float, bool]:
-    """`beta_tail` from eight terms, and whether they suffice. A loop over this is vectorised."""
+    """`beta_tail` from eight terms, and whether they suffice. A loop over this is vectorised.
+
+    The logarithm of the tail has another error of 6e-7 at most, which the hazard has not.
+    """
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 9):
         terms = _next_term(terms, m, 1.0 - x, a, b)
-    log_tail, hazard = _tail_of(terms, x, a, b)
+    rest = _near_stirling_rest(a + b) - _near_stirling_rest(a) - _near_stirling_rest(b)
+    log_tail, hazard = _tail_of(terms, x, a, b, rest)
     return log_tail, hazard, _has_settled(terms, precision)
 
 

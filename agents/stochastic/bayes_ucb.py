@@ -26,41 +26,43 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
-from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log
+from bandits.numerics.kernels import HUGE, exp, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
 from ._index import IndexPolicy, Tie
-from ._leader import Known, Unnamed, add_rewards, mark_between, nothing_known, scratch_for, search_with
+from ._kl import log_above
+from ._leader import Leaders, kernels_of, nothing_known
 from ._quantiles import beta_upper_quantile, far_beta_tail, near_beta_quantile, normal_upper_quantile
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
-_EXPIRES = 1000  # rounds after which a mark is renewed, before rounding errors add up
+_EXPIRES = 1024  # plays after which a mark is renewed, before rounding errors add up
+_ROUNDING = 1e-11  # more than they add up to in a tail probability
 _ERROR = 1e-4  # of the logarithm of a tail probability that is compared, at most
+_FACTOR = 1e-6  # of the logarithm of a factor that all of a lead's probabilities share, at most
 
 
 class Lead(NamedTuple):
     """Why the leader of each lane leads, shapes (B,).
 
     Attributes:
-        mark: A point that the leader's quantile exceeds, and no other.
-        total: Sum of the leader's rewards.
-        pulls: How often the leader was played.
+        mark, total, pulls, limit: See `kernels_of`.
         tail: Probability that the leader's mean exceeds the mark, or a little less.
+        doubt: How much less it is, at most.
         change: ``mark^a (1 - mark)^b / B(a, b)`` for the leader's posterior Beta(a, b).
-        limit: Level up to which the other quantiles stay below the mark; -HUGE if nothing is known.
     """
 
     mark: FloatArray
     total: FloatArray
     pulls: FloatArray
-    tail: FloatArray
-    change: FloatArray
     limit: FloatArray
+    tail: FloatArray
+    doubt: FloatArray
+    change: FloatArray
 
 
 @inline
@@ -82,71 +84,58 @@ def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int
 
 
 @inline
-def _compare(
-    total: float, pulls: float, level: float, z: float, largest: float, second: float
-) -> tuple[float, float, float, float]:
-    a, b = 1.0 + total, 1.0 + pulls - total
-    mark = mark_between(second, largest if largest < 1.0 else near_beta_quantile(a, b, z))
-    mark = max(mark, a / (a + b))  # below the mean, the tail would be wrong
-    log_tail, hazard, settled = far_beta_tail(mark, a, b, 0.1 * _ERROR)
-    return mark, -log_tail, _ERROR, 1.0 / hazard if settled else np.nan
+def _holds(lead: Lead, b: int, level: float) -> Any:
+    return lead.tail[b] > exp(-level) * (1.0 + _FACTOR) + _ROUNDING
 
 
 @inline
-def _index_of(total: float, pulls: float, level: float, z: float) -> tuple[float, float, float]:
-    x, anchor, slope = beta_upper_quantile(1.0 + total, 1.0 + pulls - total, level, z)
+def _follow(lead: Lead, b: int, reward: float) -> None:
+    """Learn how likely the leader still exceeds the mark. Another reward than 0 and 1 ends the mark.
+
+    ``P(X > x)`` for X ~ Beta(a, b) grows by ``change / a`` when a grows by 1, and falls by ``change / b`` when b does.
+    """
+    s, n, x, won = lead.total[b] + reward, lead.pulls[b] + 1.0, lead.mark[b], reward == 1.0
+    share = lead.change[b] / (s if won else n - s)  # a or b of the posterior before this reward
+    lead.tail[b] += share if won else -share
+    lead.change[b] = (n + 1.0) * share * (x if won else 1.0 - x)
+    goes_on = (won | (reward == 0.0)) & (np.floor(n / _EXPIRES) != n / _EXPIRES)
+    lead.total[b], lead.pulls[b], lead.limit[b] = s, n, min(lead.limit[b], HUGE if goes_on else -HUGE)
+
+
+@inline
+def _near(total: float, pulls: float, level: float) -> float:
+    return near_beta_quantile(1.0 + total, 1.0 + pulls - total, normal_upper_quantile(level))
+
+
+@inline
+def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
+    a, b = 1.0 + total, 1.0 + pulls - total
+    mark = max(mark, a / (a + b))  # below the mean, the tail would be wrong
+    log_tail, hazard, settled = far_beta_tail(mark, a, b, 0.1 * _ERROR)
+    return mark, -log_tail, _ERROR, 1.0 / hazard if settled else np.nan, exp(log_tail)
+
+
+@inline
+def _index_of(total: float, pulls: float, level: float) -> tuple[float, float, float]:
+    x, anchor, slope = beta_upper_quantile(1.0 + total, 1.0 + pulls - total, level, normal_upper_quantile(level))
     return x, anchor + slope * level, slope
 
 
 @inline
-def _begin_lead(
-    lead: Lead, b: int, total: float, pulls: float, mark: float, needed: float, error: float, slope: float
-) -> None:
-    tail = exp(-needed)
-    lead.mark[b], lead.total[b], lead.pulls[b] = mark, total, pulls
-    lead.tail[b], lead.change[b] = tail * (1.0 - error), tail / slope * mark * (1.0 - mark)
-
-
-_search = search_with(_compare, _index_of, _begin_lead)
+def _begin_lead(lead: Lead, b: int, tail: float, error: float, slope: float) -> None:
+    lead.tail[b], lead.doubt[b] = tail * (1.0 - error), 2.0 * tail * error
+    lead.change[b] = tail / slope * lead.mark[b] * (1.0 - lead.mark[b])
 
 
 @inline
-def beta_choice(
-    reward_sum: FloatArray, pulls: FloatArray, known: Unnamed, lead: Unnamed,
-    scratch: Unnamed, extra: float, t: int, action: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Replace the leaders ``action`` (B,) whose marks fail; ``extra`` is what the level has beyond log(t)."""
-    level = level_of(t, extra)
-    enough = exp(-level) * (1.0 + 1e-6) + 1e-11  # ``lead.tail`` is rounded by less
-    lead, lanes, m = Lead(*lead), scratch[0], 0
-    for b in range(action.size):
-        if not (level < lead.limit[b] and lead.tail[b] > enough):
-            lanes[m] = b
-            m += 1
-    if m:
-        z, expiry = normal_upper_quantile(level), level_of(t + _EXPIRES, extra)
-        _search(reward_sum, pulls, None, Known(*known), lead, level, z, expiry, scratch, m, action)
+def _end_lead(lead: Lead, b: int, level: float) -> tuple[float, float]:
+    """The tangent is ``mark + (log(tail) + level) * tail / density``; each term takes the tail that makes it larger."""
+    x, least, most = lead.mark[b], lead.tail[b] - _ROUNDING, lead.tail[b] + lead.doubt[b] + _ROUNDING
+    log_tail, per_density = log_above(most, exp(-level)) - level + _FACTOR, x * (1.0 - x) / lead.change[b]
+    return x + log_tail * (least if log_tail < 0.0 else most) * per_density, most * per_density
 
 
-@inline
-def absorb_beta(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
-    leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb the reward of the arm that was played, and learn how likely it still exceeds the mark.
-
-    ``P(X > x)`` for X ~ Beta(a, b) grows by ``change / a`` when a grows by 1, and falls by ``change / b`` when b does.
-    Another reward than 0 and 1 ends the mark.
-    """
-    lead = Lead(*lead)
-    add_rewards(mean, pulls, reward_sum, Known(*known), lead.limit, leader, action, reward, lanes)
-    for i in range(action.size):
-        b, won, lost = lane_of(i, lanes), reward[i] == 1.0, reward[i] == 0.0
-        s, n, x = lead.total[b] + reward[i], lead.pulls[b] + 1.0, lead.mark[b]
-        share = lead.change[b] / (s if won else n - s)  # a or b of the posterior before this reward
-        lead.tail[b] += share if won else -share
-        lead.change[b] = (n + 1.0) * share * (x if won else 1.0 - x)
-        lead.total[b], lead.pulls[b], lead.limit[b] = s, n, lead.limit[b] if won or lost else -HUGE
+_act, _learn = kernels_of(Lead, level_of, _holds, _follow, _near, _compare, _index_of, _begin_lead, _end_lead)
 
 
 @kernel
@@ -179,8 +168,7 @@ class BayesUCB(IndexPolicy):
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1
         self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
-        self.known, self._scratch = nothing_known(*self.mean.shape), scratch_for(*self.mean.shape)
-        self._lead = (*np.zeros((5, streams.size)), np.full(streams.size, -HUGE))
+        self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
@@ -192,20 +180,19 @@ class BayesUCB(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or self._needs_every_index:
             return super().act(t)
-        beta_choice(self.reward_sum, self.pulls, self.known, self._lead, self._scratch, self._extra, t, self._action)
+        _act(*self._leaders.state(self), None, self._leaders.scratch, self._extra, t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if self.sd is not None:
             super().learn_each(t, action, reward, lanes)
-            return
-        absorb_beta(
-            self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, t, action, reward, lanes
-        )
+        else:
+            _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         if self.sd is not None:
             return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
-        act = partial(beta_choice, self.reward_sum, self.pulls, self.known, self._lead, self._scratch, self._extra)
-        learn = partial(absorb_beta, self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action)
+        state = self._leaders.state(self)
+        act = partial(_act, *state, None, self._leaders.scratch, self._extra)
+        learn = partial(_learn, *state, self._action, last)
         return None if self._needs_every_index else RoundKernels(act, learn, self._action)

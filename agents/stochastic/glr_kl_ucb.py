@@ -92,12 +92,12 @@ def choose(
 
     ``action``, (B,), holds the arms of the last round. Their indices changed, but mostly are the largest still.
     """
-    known, oldest = Known(*known), allowed(t, weight, extra)
+    known, oldest = Known(known[0].T, known[1].T, known[2].T), allowed(t, weight, extra)
     for b in range(action.size):
         leader, largest = unsigned(action[b]), 0.0
         for k in range(bound.size):
             budget = allowed(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
-            bound[k] = known.anchor[k, b] + known.slope[k, b] * budget
+            bound[k] = known.anchor[b, k] + known.slope[b, k] * budget
             largest = bound[k] if bound[k] > largest and unsigned(k) != leader else largest
         p, n = mean[leader, b], pulls[leader, b]
         if n > 0.0 and largest < 1.0:
@@ -107,15 +107,15 @@ def choose(
                 continue
         while True:
             a, second = top_two(bound)
-            if known.least[a, b] > second + MARGIN or known.least[a, b] == bound[a]:
+            if known.least[b, a] > second + MARGIN or known.least[b, a] == bound[a]:
                 break
             p, n, budget = mean[a, b], pulls[a, b], allowed(t - forgotten[a, b], weight, extra)
             q = kl_ucb_index(p, n, budget)
             slope = q * (1.0 - q) / (n * (q - p)) if q > p else HUGE
             anchor, since = q - slope * budget + MARGIN, forgotten[a, b]
             for k in range(bound.size):  # all with this record: often many, where there are many arms
-                if pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == since:
-                    bound[k], known.least[k, b], known.anchor[k, b], known.slope[k, b] = q, q, anchor, slope
+                if k == a or (pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == since):  # p may be NaN
+                    bound[k], known.least[b, k], known.anchor[b, k], known.slope[b, k] = q, q, anchor, slope
         action[b] = a
 
 
@@ -145,7 +145,7 @@ def learn(
     lanes: IntArray | None,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
-    known, n_splits, restarts = Known(*known), sums.shape[1], 0
+    known, n_splits, restarts = Known(known[0].T, known[1].T, known[2].T), sums.shape[1], 0
     for i in range(action.size):
         a, b = unsigned(action[i]), lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])

@@ -35,8 +35,8 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least
 from ._index import IndexPolicy, Tie
-from ._kl import negative_entropy
-from ._leader import MARGIN, Known, Unnamed, add_rewards, mark_between, nothing_known, scratch_for, search_with
+from ._kl import log_above, negative_entropy
+from ._leader import MARGIN, Leaders, kernels_of, nothing_known
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
@@ -49,7 +49,7 @@ _STEPS = 200  # never reached: a dozen steps suffice
 def common_budget(t: int, c: float) -> float:
     """``log(t) + c log(log(t))``, without the second term where it would be negative."""
     log_t = log(t)
-    return log_t + c * log(log_t) if log_t > 1.0 else log_t
+    return log_t + c * log(log_t) if c != 0.0 and log_t > 1.0 else log_t
 
 
 @inline
@@ -103,89 +103,89 @@ class Lead(NamedTuple):
     """Why the leader of each lane leads, shapes (B,): its index is above the mark, and no other.
 
     Attributes:
-        mark: The mark.
-        total: Sum of the leader's rewards.
-        pulls: How often the leader was played.
+        mark, total, pulls, offset, limit: See `kernels_of`.
         spent: At least ``pulls * kl(mean, mark)`` of the leader; its index is above the mark if its budget is larger.
-        limit: Common budget up to which the other indices are below the mark; -HUGE if nothing is known.
     """
 
     mark: FloatArray
     total: FloatArray
     pulls: FloatArray
-    spent: FloatArray
+    offset: FloatArray
     limit: FloatArray
+    spent: FloatArray
 
 
 @inline
-def _compare(
-    total: float, pulls: float, budget: float, hint: float, largest: float, second: float
-) -> tuple[float, float, float, float]:
-    p = total / pulls
-    near = near_kl_ucb_index(p, (budget if budget > 0.0 else 0.0) / pulls)
-    largest = largest if largest < 1.0 else near
-    mark = mark_between(second, largest if largest < _TOP else _TOP)
-    information = -pulls * (p * log(mark / p) + (1.0 - p) * log((1.0 - mark) / (1.0 - p)))
-    return mark, information, pulls * MARGIN, mark * (1.0 - mark) / (pulls * (mark - p))
+def _level_of(t: int, parameter: tuple[float, float]) -> float:
+    c, base = parameter
+    return base if base == base else common_budget(t, c)  # NaN in the compiled loop, which cannot ask the agent
 
 
 @inline
-def _index_of(total: float, pulls: float, budget: float, hint: float) -> tuple[float, float, float]:
+def _holds(lead: Lead, b: int, base: float) -> Any:
+    return (lead.spent[b] < base + lead.offset[b]) | (lead.total[b] > lead.mark[b] * lead.pulls[b])
+
+
+@inline
+def _follow(lead: Lead, b: int, won: float) -> None:
+    """Add to the leader's information what it grows by, or more.
+
+    For s successes and f failures, n in all, it is ``s log s + f log f - n log n - s log m - f log(1 - m)``. With a
+    success it grows by at most ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral
+    of log x over one unit is at most the logarithm of the middle, and at least the mean of those of the ends.
+    """
+    s, n, mark, rest, lost = lead.total[b], lead.pulls[b], lead.mark[b], 1.0 - lead.mark[b], 1.0 - won
+    ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
+    lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * rest)
+    lead.total[b], lead.pulls[b] = s + won, n + 1.0
+
+
+@inline
+def _near(total: float, pulls: float, budget: float) -> float:
+    return near_kl_ucb_index(total / pulls, (budget if budget > 0.0 else 0.0) / pulls)
+
+
+@inline
+def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
+    mark = mark if mark < _TOP else _TOP
+    lost, expected = pulls - total, pulls * mark
+    information = -total * log(expected / total) - lost * log(pulls * (1.0 - mark) / lost)
+    return mark, information, pulls * MARGIN, mark * (1.0 - mark) / (expected - total), information
+
+
+@inline
+def _index_of(total: float, pulls: float, budget: float) -> tuple[float, float, float]:
     p = total / pulls
     q = kl_ucb_index(p, pulls, budget)
     return q, q, q * (1.0 - q) / (pulls * (q - p)) if q > p else 0.0  # a budget that is not positive will never be
 
 
 @inline
-def _begin_lead(
-    lead: Lead, b: int, total: float, pulls: float, mark: float, information: float, error: float, slope: float
-) -> None:
-    lead.mark[b], lead.total[b], lead.pulls[b], lead.spent[b] = mark, total, pulls, information + error
-
-
-_search = search_with(_compare, _index_of, _begin_lead)
+def _begin_lead(lead: Lead, b: int, information: float, error: float, slope: float) -> None:
+    lead.spent[b] = information + error
 
 
 @inline
-def log_above(x: float, y: float) -> float:
-    """Upper bound on log(x / y), x and y positive, too large by about ``(x / y - 1)^4 / 36``: a Pade approximant."""
-    return (x - y) * (x + 5.0 * y) / (y * (4.0 * x + 2.0 * y))
+def deviance_below(x: float, y: float) -> float:
+    """Lower bound on ``x log(x / y) + y - x``, x >= 0 and y > 0: six terms of its series in ``(x - y) / (x + y)``.
 
-
-@inline
-def bernoulli_choice(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, offset: FloatArray, known: Unnamed, lead: Unnamed,
-    scratch: Unnamed, base: float, action: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Replace the leaders ``action`` (B,) whose marks fail; the budget is ``base + offset``, shape (K, B)."""
-    lead, lanes, m = Lead(*lead), scratch[0], 0
-    for b in range(action.size):
-        a = unsigned(action[b])
-        if not (base < lead.limit[b] and (lead.spent[b] < base + offset[a, b] or mean[a, b] > lead.mark[b])):
-            lanes[m] = b
-            m += 1
-    _search(reward_sum, pulls, offset, Known(*known), lead, base, 0.0, HUGE, scratch, m, action)
-
-
-@inline
-def absorb_bernoulli(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, known: Unnamed, lead: Unnamed,
-    leader: IntArray, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Absorb the reward of the arm that was played, and add to the leader's information what it grows by, or more.
-
-    For s successes and f failures, n in all, it is ``s log s + f log f - n log n - s log m - f log(1 - m)``. With a
-    success it grows by at most ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral
-    of log x over one unit is at most the logarithm of the middle, and at least the mean of those of the ends.
+    The terms that follow are positive in pairs.
     """
-    lead = Lead(*lead)
-    add_rewards(mean, pulls, reward_sum, Known(*known), lead.limit, leader, action, reward, lanes)
-    for i in range(action.size):
-        b, won, lost = lane_of(i, lanes), reward[i], 1.0 - reward[i]
-        s, n, mark, rest = lead.total[b], lead.pulls[b], lead.mark[b], 1.0 - lead.mark[b]
-        ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
-        lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * rest)
-        lead.total[b], lead.pulls[b] = s + won, n + 1.0
+    z = (x - y) / (x + y)
+    w = z * z
+    return (x - y) * z * (1.0 + (z + w) * (1.0 / 3.0 + 0.2 * w) + z * w * w * (1.0 / 7.0))
+
+
+@inline
+def _end_lead(lead: Lead, b: int, base: float) -> tuple[float, float]:
+    """The tangent at the mark, or a little more."""
+    s, n, mark, offset = lead.total[b], lead.pulls[b], lead.mark[b], lead.offset[b]
+    information = deviance_below(s, n * mark) + deviance_below(n - s, n * (1.0 - mark)) - n * MARGIN
+    slope = mark * (1.0 - mark) / (n * mark - s)
+    return mark + (offset - information) * slope, slope if base + offset > 0.0 else np.nan
+
+
+_act, _learn = kernels_of(Lead, _level_of, _holds, _follow, _near, _compare, _index_of, _begin_lead, _end_lead)
 
 
 @kernel
@@ -197,14 +197,6 @@ def gaussian_indices(
         for b in range(mean.shape[1]):
             budget = base + offset[k, b]
             out[k, b] = mean[k, b] + sd[k] * np.sqrt(2.0 * (budget if budget > 0.0 else 0.0) / pulls[k, b])
-
-
-@inline
-def _bernoulli_act(
-    mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, offset: FloatArray, known: Unnamed, lead: Unnamed,
-    scratch: Unnamed, c: float, t: int, action: IntArray,
-) -> None:  # fmt: skip  # arguments in rows that belong together
-    bernoulli_choice(mean, pulls, reward_sum, offset, known, lead, scratch, common_budget(t, c), action)
 
 
 @kernel
@@ -229,9 +221,7 @@ class KLUCB(IndexPolicy):
         self.c = c
         self.sd = noise_or_unit_interval(problem)
         self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
-        self.known, self._scratch = nothing_known(*self.mean.shape), scratch_for(*self.mean.shape)
-        half = np.full((4, streams.size), 0.5)
-        self._lead = (*half, np.full(streams.size, -HUGE))
+        self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
 
     def base(self, t: int) -> float:
         """Part of the budget that depends on the round only."""
@@ -247,26 +237,25 @@ class KLUCB(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or self._needs_every_index:
             return super().act(t)
-        record = self.mean, self.pulls, self.reward_sum, self.offset
-        bernoulli_choice(*record, self.known, self._lead, self._scratch, self.base(t), self._action)
+        _act(
+            *self._leaders.state(self), self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action
+        )
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if self.sd is not None or self._needs_every_index:
             super().learn_each(t, action, reward, lanes)
         else:
-            absorb_bernoulli(
-                self.mean, self.pulls, self.reward_sum, self.known, self._lead, self._action, t, action, reward, lanes
-            )
+            _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
         self.refresh_offset(action, lanes)
 
     def round_kernels(self, last: int) -> RoundKernels | None:
         if self.sd is not None:
             write = partial(_gaussian_write, self.mean, self.pulls, self.offset, self.c, self.sd)
             return self._kernels(self._largest(write))
-        record = self.mean, self.pulls, self.reward_sum
-        act = partial(_bernoulli_act, *record, self.offset, self.known, self._lead, self._scratch, self.c)
-        learn = partial(absorb_bernoulli, *record, self.known, self._lead, self._action)
+        state = self._leaders.state(self)
+        act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
+        learn = partial(_learn, *state, self._action, last)
         return None if self._needs_every_index else RoundKernels(act, learn, self._action)
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:

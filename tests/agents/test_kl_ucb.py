@@ -2,14 +2,14 @@
 
 import importlib
 import math
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams
-from bandits.agents import KLUCB, KLUCBPlusPlus
-from bandits.agents.stochastic._leader import Known, scratch_for, search_with
+from bandits.agents import GLRKLUCB, KLUCB, BayesUCB, KLUCBPlus, KLUCBPlusPlus
+from bandits.agents.stochastic import _leader
+from bandits.agents.stochastic.bayes_ucb import level_of
 
 module = importlib.import_module(KLUCB.__module__)
 
@@ -71,18 +71,70 @@ def test_largest_index_is_the_largest_of_the_indices(cls):
         assert np.take_along_axis(index, action[None], 0)[0] == pytest.approx(index.max(axis=0), abs=2e-12)
 
 
-def test_arms_with_the_same_record_share_one_index():
+def test_arms_with_the_same_record_share_one_index(monkeypatch):
     """Else a round among 500 arms without a success would compute 500, each after a look at all arms."""
-    policy = KLUCB(Problem(n_arms=500, reward_range=(0.0, 1.0)), Streams(0, 1))
+    policy = KLUCB(Problem(n_arms=500, reward_range=(0.0, 1.0)), Streams(0, 3))
     for t in range(1, 501):
-        policy.update(t, policy.act(t), Feedback(np.zeros(1), np.zeros(1)))
-    computed, scratch = [], scratch_for(500, 1)
+        policy.update(t, policy.act(t), Feedback(np.zeros(3), np.zeros(3)))
+    computed, looks, top_two = [], [], _leader.top_two
+    monkeypatch.setattr(_leader, "top_two", lambda bound: looks.append(bound) or top_two(bound))
+    for compiler in ("kernel", "inline"):
+        monkeypatch.setattr(_leader, compiler, lambda function: function)
+    act, _ = _leader.kernels_of(
+        module.Lead, lambda t, parameter: 6.0, lambda *lead: False, None, lambda *record: 0.5,
+        lambda *record: (0.5, 0.0, 0.0, np.nan, 0.0), lambda *record: computed.append(record) or (0.9, 0.9, 0.1),
+        None, None,
+    )  # fmt: skip
+    monkeypatch.setattr(module, "_act", act)
+    assert (policy.act(501).tolist(), len(computed)) == ([0, 0, 0], 1), "and replications share it, too"
+    assert len(looks) <= 3 * 4
 
-    def index_of(*record):
-        computed.append(record)
-        return 0.9, 0.9, 0.1
 
-    search = search_with(lambda *record: (0.5, 0.0, 0.0, np.nan), index_of, None).py_func
-    known, lead, action = Known(*policy.known), SimpleNamespace(limit=np.zeros(1)), np.full(1, 7)
-    search(policy.reward_sum, policy.pulls, None, known, lead, 6.0, 0.0, 7.0, scratch, 1, action)
-    assert (action[0], len(computed)) == (0, 1)
+@pytest.mark.parametrize("means", [[0.6, 0.55, 0.5, 0.3], [0.999, 0.99, 0.9], [0.02, 0.01, 0.0]])
+@pytest.mark.parametrize(
+    ("cls", "as_kernels"), [(KLUCB, True), (BayesUCB, True), (KLUCBPlus, False), (KLUCBPlusPlus, False)]
+)
+def test_no_index_is_above_its_bound(cls, as_kernels, means):
+    """A bound that is a little too low changes a choice only once in a long while."""
+    size, rounds, rng = 20, 1500, np.random.default_rng(1)
+    problem = Problem(n_arms=len(means), reward_range=(0.0, 1.0), horizon=rounds)
+    plain, twin = cls(problem, Streams(0, size)), cls(problem, Streams(0, size))
+    kernels, index = twin.round_kernels(rounds), np.empty((len(means), size))
+    for t in range(1, rounds + 1):
+        action = plain.act(t)
+        reward = (rng.random(size) < np.take(means, action)).astype(float)
+        if as_kernels:
+            kernels.act(t, kernels.action)
+            assert (kernels.action == action).all()
+        plain.index(t, index)
+        level = level_of(t, 0.0) if cls is BayesUCB else plain.base(t)
+        for _, anchor, slope in (plain.known, twin.known):
+            assert (index <= anchor + slope * level).all(), t
+        if as_kernels:
+            kernels.learn(t, action, reward, None)
+        plain.update(t, action, Feedback(reward, np.zeros(size)))
+
+
+def test_the_series_of_the_deviance_is_below_it_and_close():
+    for x in (0.0, 0.1, 1.0, 5.0, 8.0, 12.0, 20.0, 1000.0):
+        deviance = 10.0 - x + (x * math.log(x / 10.0) if x else 0.0)
+        assert deviance * (0.999 if 5.0 <= x <= 20.0 else 0.5) < module.deviance_below(x, 10.0) < deviance
+
+
+@pytest.mark.parametrize("cls", [KLUCB, BayesUCB, GLRKLUCB])
+def test_a_reward_that_is_nan_does_not_make_the_search_endless(cls):
+    """The engine reports such a reward at the next checkpoint."""
+    policy = cls(Problem(n_arms=3, reward_range=(0.0, 1.0), horizon=100), Streams(0, 2))
+    for t in range(1, 12):
+        action = policy.act(t)
+        policy.update(t, action, Feedback(np.array([np.nan if t == 5 else 0.0, 1.0]), np.zeros(2)))
+    assert set(action) <= {0, 1, 2}
+
+
+def test_one_arm_or_replication_needs_no_other_kernel():
+    def compiled_after(n_arms, size):
+        policy = KLUCB(Problem(n_arms=n_arms, reward_range=(0.0, 1.0)), Streams(0, size))
+        policy.update(1, policy.act(1), Feedback(np.zeros(size), np.zeros(size)))
+        return [len(kernel.machine_code.signatures) for kernel in (module._act, module._learn)]
+
+    assert compiled_after(3, 2) == compiled_after(1, 2) == compiled_after(3, 1)

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Streams, agent, environment
+from bandits.agents.stochastic.bayes_ucb import BayesUCB
 from bandits.agents.stochastic.kl_ucb import KLUCB
 from bandits.agents.stochastic.thompson_beta import ThompsonBeta
 from bandits.agents.stochastic.ucb1 import UCB1
@@ -71,6 +72,21 @@ def test_what_has_no_kernels_plays_as_ever(player, arms):
 def regrets(make_agent, make_environment=Bernoulli, *, compiled):
     arms = make_environment(Streams(1, 4), means=[0.3, 0.6, 0.55])
     return play(arms, make_agent(arms.problem, Streams(1, 4)), size=4, checkpoints=[300], compiled=compiled)["regret"]
+
+
+@pytest.mark.parametrize("cls", [KLUCB, BayesUCB])
+def test_an_agent_that_puts_off_its_records_has_them_at_every_checkpoint(cls):
+    def records(compiled):
+        arms, seen = Bernoulli(Streams(1, 40), means=[0.3, 0.6, 0.55]), []
+        player = cls(arms.problem, Streams(1, 40))
+
+        def look(t):
+            seen.append(np.stack([player.mean, player.pulls, player.reward_sum]))
+
+        play(arms, player, size=40, checkpoints=(1, 2, *CHECKPOINTS[1:]), at_checkpoint=look, compiled=compiled)
+        return seen
+
+    np.testing.assert_array_equal(records(compiled=True), records(compiled=False))
 
 
 class Timid(KLUCB):
