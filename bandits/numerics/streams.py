@@ -170,9 +170,9 @@ class Stream:
         self._blocks.clear()
 
     def _series(self, kind: int, t: int, fill: Callable[..., Any]) -> FloatArray:
-        self._check_round(t)
         start, rows = self._blocks.get(kind, (-_ROUNDS, None))
-        if rows is None or not start <= t < start + _ROUNDS:
+        if rows is None or not start <= t < start + _ROUNDS or t < self.earliest:
+            self._check_round(t)
             rows = empty((_ROUNDS, self.size)) if rows is None else rows
             start = t - t % _ROUNDS
             fill(rows, self.key, start, kind)
