@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bandits.numerics.arrays import zeros
-from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, unsigned
+from bandits.numerics.kernels import HUGE, inline, lane_of, lean_kernel, unsigned
 from bandits.protocol import FloatArray, IntArray
 
 from ._index import add_reward
@@ -177,7 +177,7 @@ def kernels_of(
         each = rows[0, 0], rows[1, 0], rows[2, 0], rows[3, 0], rows[4, 0], rows[5, 0], rows[n_rows - 1, 0]
         return lead_type(*each[:n_rows])
 
-    @kernel
+    @lean_kernel
     def settle(
         record: Unnamed, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
         level: float, b: int,
@@ -199,7 +199,7 @@ def kernels_of(
                     bound[k] = index
                     _note(known, k, b, index, tangent + MARGIN - rise * level, rise)
 
-    @inline
+    @lean_kernel
     def act(
         record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray,
         offset: FloatArray | None, scratch: Unnamed, parameter: Any, t: int, action: IntArray,
@@ -273,7 +273,7 @@ def kernels_of(
                     undecided += 1
             m = undecided
 
-    @inline
+    @lean_kernel
     def learn(
         record: Unnamed, known: Unnamed, leads: FloatArray, behind: IntArray, leader: IntArray, last: int,
         t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,

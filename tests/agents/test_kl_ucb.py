@@ -78,7 +78,7 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
         policy.update(t, policy.act(t), Feedback(np.zeros(3), np.zeros(3)))
     computed, looks, top_two = [], [], _leader.top_two
     monkeypatch.setattr(_leader, "top_two", lambda bound: looks.append(bound) or top_two(bound))
-    for compiler in ("kernel", "inline"):
+    for compiler in ("lean_kernel", "inline"):
         monkeypatch.setattr(_leader, compiler, lambda function: function)
     act, _ = _leader.kernels_of(
         module.Lead, lambda t, parameter: 6.0, lambda *lead: False, None, lambda *record: 0.5,
