@@ -92,7 +92,7 @@ def choose(
 
     ``action``, (B,), holds the arms of the last round. Their indices changed, but mostly are the largest still.
     """
-    known, oldest = Known(known[0].T, known[1].T, known[2].T), allowed(t, weight, extra)
+    known, oldest = Known(*known), allowed(t, weight, extra)
     for b in range(action.size):
         leader, largest = unsigned(action[b]), 0.0
         for k in range(bound.size):
@@ -145,7 +145,7 @@ def learn(
     lanes: IntArray | None,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
-    known, n_splits, restarts = Known(known[0].T, known[1].T, known[2].T), sums.shape[1], 0
+    known, n_splits, restarts = Known(*known), sums.shape[1], 0
     for i in range(action.size):
         a, b = unsigned(action[i]), lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
@@ -226,6 +226,11 @@ class GLRKLUCB(IndexPolicy):
         self.step = np.full((n, streams.size), every)
         self.known, self._bound = nothing_known(n, streams.size), np.empty(n)
 
+    @property
+    def _by_lane(self) -> Unnamed:
+        """`Known` for kernels: the type of ``known`` changes with one arm or lane, which would compile them again."""
+        return tuple(bounds.T for bounds in self.known)
+
     def index(self, t: int, out: FloatArray) -> None:
         indices(self.mean, self.pulls, self.forgotten, *self._weights, t, out)
 
@@ -237,11 +242,11 @@ class GLRKLUCB(IndexPolicy):
             return self._action
         if self._needs_every_index:
             return super().act(t)
-        choose(self.mean, self.pulls, self.forgotten, self.known, *self._weights, t, self._bound, self._action)
+        choose(self.mean, self.pulls, self.forgotten, self._by_lane, *self._weights, t, self._bound, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         self._unplayed |= learn(
-            self.mean, self.pulls, self.reward_sum, self.forgotten, self.sums, self.step, self.known,
+            self.mean, self.pulls, self.reward_sum, self.forgotten, self.sums, self.step, self._by_lane,
             self.every, self.log_delta, self.everywhere, t, action, reward, lanes,
         )  # fmt: skip

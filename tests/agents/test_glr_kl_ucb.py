@@ -76,7 +76,7 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
     it.forgotten[:100] = 50
     computed = []
     monkeypatch.setattr(module, "kl_ucb_index", lambda *record: computed.append(record) or kl_ucb_index(*record))
-    state = it.mean, it.pulls, it.forgotten, it.known
+    state = it.mean, it.pulls, it.forgotten, [bounds.T for bounds in it.known]
     with np.errstate(all="ignore"):  # as in compiled code
         module.choose.py_func(*state, 1.0, 3.0, n_arms + 1, np.empty(n_arms), action := np.zeros(1, np.int64))
     assert (action[0], len(computed)) == (100, 2), "the arms that were never forgotten have the larger budget"

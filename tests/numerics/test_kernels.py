@@ -257,4 +257,4 @@ def test_a_function_is_compiled_once_for_all_constants_that_it_is_called_with():
     out = np.zeros(2)
     fill(out)
     assert out.tolist() == [3.0, 5.0]
-    assert len(plus.machine_code.signatures) <= 1  # none where `fill` was loaded from disk
+    assert len(plus._numba_type_.dispatcher.signatures) <= 1  # none where `fill` was loaded from disk
