@@ -46,7 +46,7 @@ def pytest_collection_finish():
         try_hypothesis()
 
 
-def pytest_runtest_logstart():
+def pytest_runtest_setup():
     """Keep what is there before a test out of every later search for garbage: tests and the package start many."""
     gc.collect()
     gc.freeze()
