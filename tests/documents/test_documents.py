@@ -90,7 +90,7 @@ def test_every_parameter_in_the_reference_says_what_it_means():
 def test_the_navigation_of_the_site_names_every_page():
     """It is made from docs/README.md: a new page needs a line there."""
     named = set(re.findall(r"[\w/-]+\.md", str(make_site.navigation(make_site.DOCS / "README.md"))))
-    pages = {str(make_site.place(page)) for kind in ("md", "ipynb") for page in make_site.DOCS.rglob(f"*.{kind}")}
+    pages = {str(make_site.page_path(page)) for kind in ("md", "ipynb") for page in make_site.DOCS.rglob(f"*.{kind}")}
     assert pages - named == {"README.md"}
 
 
@@ -101,7 +101,7 @@ def test_the_site_has_the_full_reference_with_pages_that_show_the_code():
     assert "| parameter | type | default |" in make_site.text_of(page)
     assert "(../project/agents/stochastic/ucb1.py.md)" in make_site.text_of(page)
     code = make_site.ROOT / "agents/stochastic/ucb1.py"
-    assert str(make_site.place(code)) == "project/agents/stochastic/ucb1.py.md"
+    assert str(make_site.page_path(code)) == "project/agents/stochastic/ucb1.py.md"
     assert "def write_index(" in make_site.text_of(code)
 
 
@@ -115,7 +115,7 @@ def test_a_notebook_is_a_page_with_its_code_and_outputs(tmp_path):
     page = make_site.markdown(tmp_path / "look.ipynb")
     assert page.startswith("# Look\n[log](a.md)\n\n```python\nf()\n```\n\n```text\n1\n2\n```\n\n<img ")
     assert list(make_site.linked(tmp_path / "look.ipynb")) == [tmp_path / "a.md"]
-    assert make_site.place(make_site.DOCS / "look.ipynb").name == "look.md"
+    assert make_site.page_path(make_site.DOCS / "look.ipynb").name == "look.md"
 
 
 BESIDE = [snippets.ROOT / "CHANGELOG.md", snippets.ROOT / "CONTRIBUTING.md"]

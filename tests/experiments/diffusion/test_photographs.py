@@ -21,7 +21,7 @@ from bandits import trial
 from bandits.errors import UsageError
 from bandits.experiments.diffusion.inverse import restoration
 from bandits.experiments.diffusion.inverse.restoration import photograph_operator
-from bandits.experiments.diffusion.models.data import PHOTOGRAPHS
+from bandits.experiments.diffusion.models.data import PHOTOGRAPHS, photographs
 from bandits.experiments.diffusion.models.own_images import load_photographs
 from bandits.experiments.diffusion.photographs import LATENT, RestorePhotographs, on_photographs, weights_of
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
@@ -162,6 +162,7 @@ def test_photographs_lie_inside_the_packages_and_are_cut_from_the_middle():
 
 
 def test_a_photograph_that_is_not_installed_names_its_package(monkeypatch):
+    photographs.cache_clear()  # another test may have found them
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == "skimage" else find_spec(name))
     with pytest.raises(UsageError, match=r"comes inside scikit-image: pip install .*\[neural\]'"):
         load_photographs([PHOTOGRAPHS.index(("skimage", "data/coffee.png"))], 32)
