@@ -7,12 +7,20 @@ import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..errors import PlayError, in_one_line
 from ..plugins.user_code import UserCode
 
-__all__ = ["Call", "collected_warnings"]
+__all__ = ["Call", "Returned", "collected_warnings"]
+
+
+class Returned(NamedTuple):
+    """What a call gave: a value or an error, and warnings."""
+
+    value: Any
+    error: BaseException | None
+    warnings: tuple[str, ...]
 
 
 @dataclass(frozen=True)
@@ -22,16 +30,16 @@ class Call:
     what: str
     function: Callable[..., Any]
     arguments: tuple[Any, ...]
-    limit: float | None
+    limit: float | None = None
 
-    def execute(self, code: UserCode) -> tuple[Any, BaseException | None, list[str]]:
-        """Call the function here, and return its value, its error and its warnings."""
+    def execute(self, code: UserCode) -> Returned:
+        """Call the function in this process."""
         with warnings.catch_warnings(action="ignore"), collected_warnings() as messages:
             try:
                 code.load()
-                return self.function(*self.arguments), None, list(messages)
+                return Returned(self.function(*self.arguments), None, tuple(messages))
             except (Exception, SystemExit) as error:
-                return None, _portable(error), list(messages)
+                return Returned(None, _portable(error), tuple(messages))
 
 
 @contextmanager

@@ -75,7 +75,11 @@ def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str
 
 
 def run_jobs(
-    jobs: Sequence[Job], folder: RunFolder, settings: Settings, progress: Progress, on_part: Callable[[Outcome], None]
+    jobs: Sequence[Job],
+    folder: RunFolder,
+    settings: Settings,
+    progress: Progress,
+    on_part: Callable[[Outcome], None] = lambda outcome: None,
 ) -> Outcome:
     """Run what the folder still lacks of the jobs. Write each finished part at once, and then call ``on_part``."""
     outcome, missing = Outcome(), []

@@ -33,8 +33,8 @@ class Settings:
         gpus_per_job: Share of a GPU for each neural job, or a whole number of GPUs; None to let the trial decide.
         task_timeout: Seconds after which a task is stopped; None for an hour, or 100 times the prediction if that is
             more, and for no limit where nothing was predicted.
-        part: (k, n) plays only the k-th of n parts of the replications of each cell, as one job of an array does.
         crew: Idle workers of earlier runs, to use in this one; None for new ones.
+        part: (k, n) plays only the k-th of n parts of the replications of each cell, as one job of an array does.
     """
 
     backend: BackendName = "auto"
@@ -43,8 +43,8 @@ class Settings:
     device: Literal["auto", "cpu", "cuda"] = "auto"
     gpus_per_job: float | None = None
     task_timeout: float | None = None
-    part: tuple[int, int] | None = None
     crew: IdleWorkers | None = None
+    part: tuple[int, int] | None = None
 
     def __post_init__(self) -> None:
         if self.backend not in ("auto", "serial", "pool", "ray"):

@@ -14,14 +14,15 @@ import re
 import signal
 import sys
 import threading
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 from ..errors import is_library, location_in
 from ..plugins.files import remove_copies
-from ..plugins.user_code import UserCode
+from ..plugins.user_code import NOTHING, UserCode
 from .calls import Call
 from .processes import PRELOADED, start_process
 from .tasks import Task
@@ -46,7 +47,7 @@ class Worker:
         alive: Whether it can take more work.
     """
 
-    def __init__(self, code: UserCode, gpu: str | None = None) -> None:
+    def __init__(self, code: UserCode = NOTHING, gpu: str | None = None) -> None:
         self.code, self.gpu, self.alive = code, gpu, True
         self.work: Any = None
         environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
@@ -175,14 +176,17 @@ def _end_with(sentinel: int) -> None:
     os._exit(1)
 
 
-def execute_in_time(work: Work, code: UserCode, file: int = 2) -> Any:
-    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit.
-
-    Nothing less than the end of the process interrupts compiled code.
-    """
-    from numba.core import event
-
+def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
+    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit."""
     import_module(PRELOADED)  # before the clock starts
+    with _ended_after(work.limit, file):
+        return work.execute(code)
+
+
+@contextmanager
+def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
+    """End this process if what is inside takes so long: nothing less interrupts compiled code."""
+    from numba.core import event
 
     class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
         """Stops the clock, and starts it anew afterwards: compiling is no fault of the code that asks for it."""
@@ -199,12 +203,12 @@ def execute_in_time(work: Work, code: UserCode, file: int = 2) -> Any:
                 start()
 
     def start() -> None:
-        if work.limit is not None:
-            faulthandler.dump_traceback_later(work.limit, exit=True, file=file)
+        if seconds is not None:
+            faulthandler.dump_traceback_later(seconds, exit=True, file=file)
 
     with event.install_listener("numba:compile", WhileCompiling()):
         start()
         try:
-            return work.execute(code)
+            yield
         finally:
             faulthandler.cancel_dump_traceback_later()

@@ -27,6 +27,8 @@ class Adapter:
         digest: Hash of what was loaded, if that is known.
     """
 
+    patch = 1  # latents on a side of what the network sees as one position
+
     def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
         parts = pipeline.components
         self.pipeline, self.vae, self.digest = pipeline, parts.get("vae"), digest
@@ -69,8 +71,8 @@ class Adapter:
 
     @property
     def reduction(self) -> int:
-        """How many times longer the side of an image is than that of its latents."""
-        return int(2 ** (len(self.vae.config.block_out_channels) - 1))
+        """Pixels on a side of what the network sees as one position."""
+        return int(self.patch * 2 ** (len(self.vae.config.block_out_channels) - 1))
 
     @property
     def shift(self) -> float:

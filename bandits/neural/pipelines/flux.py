@@ -39,6 +39,8 @@ class Prompt(NamedTuple):
 class Flux(Adapter):
     """A rectified flow and a codec made of a ``FluxPipeline``."""
 
+    patch = 2
+
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that transformer and VAE fit each other."""
@@ -61,13 +63,13 @@ class Flux(Adapter):
     @property
     def image_shape(self) -> tuple[int, int, int]:
         """Shape (C, H, W) of the images that the library makes unasked."""
-        side = SIDE * self.reduction
+        side = SIDE * self.reduction // self.patch
         return self.vae.config.in_channels, side, side
 
     def times(self, steps: int, side: int) -> list[float]:
         """Times of a sampler for images of so many pixels on a side: the library's, which larger images shift to 1."""
         scheduler = self.pipeline.scheduler
-        mu = time_shift(scheduler, (side // (2 * self.reduction)) ** 2, max_shift=1.15)
+        mu = time_shift(scheduler, (side // self.reduction) ** 2, max_shift=1.15)
         scheduler.set_timesteps(sigmas=[1 - i / steps for i in range(steps)], mu=mu)
         return list(scheduler.sigmas.tolist())
 

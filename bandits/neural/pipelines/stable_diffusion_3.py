@@ -24,6 +24,8 @@ THIRD = ("text_encoder_3", "tokenizer_3")  # large, and the library does without
 class StableDiffusion3(Adapter):
     """A rectified flow and a codec made of a ``StableDiffusion3Pipeline``."""
 
+    patch = 2
+
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that transformer and VAE fit each other."""
@@ -49,13 +51,13 @@ class StableDiffusion3(Adapter):
     @property
     def image_shape(self) -> tuple[int, int, int]:
         """Shape (C, H, W) of the images that the network was made for."""
-        side = self.pipeline.transformer.config.sample_size * self.reduction
+        side = self.pipeline.transformer.config.sample_size * self.reduction // self.patch
         return self.vae.config.in_channels, side, side
 
     def times(self, steps: int, side: int) -> list[float]:
         """Times of a sampler for images of so many pixels on a side: the library's."""
         scheduler = self.pipeline.scheduler
-        mu = time_shift(scheduler, (side // (2 * self.reduction)) ** 2, max_shift=1.16)
+        mu = time_shift(scheduler, (side // self.reduction) ** 2, max_shift=1.16)
         scheduler.set_timesteps(steps, mu=mu if scheduler.config.get("use_dynamic_shifting") else None)
         return list(scheduler.sigmas.tolist())
 

@@ -33,7 +33,7 @@ from ..randomness import randomness_kept
 from .declared import changed
 from .loop import rate_at, train, untrained
 from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
-from .recipe import Draws, Recipe, parts
+from .recipe import Data, Draws, Recipe, parts
 
 __all__ = ["Trained", "code_of", "is_trained", "kept_tensor", "obtain", "trained"]
 
@@ -120,11 +120,7 @@ class _Entry:
         self.recipe, self.seed, self.settings = recipe, seed, {**recipe.settings, **changes}
         with randomness_kept(CPU, seed):  # the same data in every process, even if they are drawn without a generator
             self.data = recipe.data(self.settings, seed)
-        digest = hashlib.sha256(code_of(recipe).encode())
-        digest.update(json.dumps([recipe.name, self.settings, seed], sort_keys=True).encode())
-        for tensor in parts(self.data):
-            digest.update(np.ascontiguousarray(tensor.numpy()).tobytes())
-        self.key = digest.hexdigest()[:16]
+        self.key = _content_key(recipe, self.settings, seed, self.data)
         self.facts_file = cache_folder() / "weights" / f"{recipe.name}-{self.key}.json"
         self.weights_file = self.facts_file.with_suffix(".safetensors")
 
@@ -196,6 +192,15 @@ def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Te
         path.parent.mkdir(parents=True, exist_ok=True)
         write_tensors(path, {"made": made}, {})
     return made
+
+
+def _content_key(recipe: Recipe, settings: Mapping[str, Any], seed: int, data: Data) -> str:
+    """Hash of what decides the weights: code, settings, seed and data."""
+    digest = hashlib.sha256(code_of(recipe).encode())
+    digest.update(json.dumps([recipe.name, dict(settings), seed], sort_keys=True).encode())
+    for tensor in parts(data):
+        digest.update(np.ascontiguousarray(tensor.numpy()).tobytes())
+    return digest.hexdigest()[:16]
 
 
 def code_of(recipe: Recipe) -> str:
