@@ -159,3 +159,13 @@ def test_a_network_needs_a_prompt():
         Flux(tiny()).u(torch.zeros(1, 4, 8, 8), torch.ones(1))
     with pytest.raises(AdapterError, match="no tokenizer, which prompts need"):
         Flux(tiny()).prompt("a cat")
+
+
+def test_a_pipeline_is_loaded_as_in_the_first_release(folder):
+    from bandits.neural.pipelines import flux
+    from bandits.neural.pipelines.flow_pipeline import FlowPipeline
+    from bandits.neural.pipelines.folder import family_of
+
+    loaded = flux.load(folder)
+    assert (family_of(folder), loaded.transformer) == ("flux", loaded.pipeline.transformer)
+    assert loaded.reduction == flux.look_at(folder).reduction == FlowPipeline(loaded.pipeline).reduction

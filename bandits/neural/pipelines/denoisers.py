@@ -29,7 +29,7 @@ from .stable_diffusion_xl import StableDiffusionXL
 
 __all__ = ["Denoiser", "FlowDenoiser", "FlowEps", "adapter_for", "load"]
 
-ADAPTERS = {  # by the class of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
+_BY_CLASS = {  # by the class of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
     "StableDiffusionXLPipeline": StableDiffusionXL,
     "StableDiffusion3Pipeline": StableDiffusion3,
     "FluxPipeline": Flux,
@@ -88,7 +88,7 @@ Denoiser: TypeAlias = StableDiffusion | PixelDiffusion | FlowDenoiser
 
 def adapter_for(folder: Path) -> Any:
     """The class of adapters for the pipeline in a folder."""
-    return ADAPTERS.get(settings_of(folder / INDEX).get("_class_name", ""), StableDiffusion)
+    return _BY_CLASS.get(settings_of(folder / INDEX).get("_class_name", ""), StableDiffusion)
 
 
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
