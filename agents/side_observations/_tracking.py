@@ -23,7 +23,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import argmax, kernel, power
+from bandits.numerics.kernels import argmax, kernel, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
@@ -52,17 +52,21 @@ def force(
     per_look (K,) is 1 over the precision of an arm's best observer: infinite for an arm that nobody sees, whose looks
     are then no number and never the least.
     """
-    n_arms, lanes, left = per_look.size, np.empty(action.size, np.int64), 0
+    n_arms, lanes, asked = per_look.size, np.empty(action.size, np.int64), np.empty(action.size)
+    n = left = 0
     for lane in range(action.size):
         exploring[lane] = not certain[lane]
-        if certain[lane]:
-            continue
-        weakest, least = 0, np.inf
+        lanes[n], asked[n] = lane, explored[lane] + 1
+        n += exploring[lane]
+    for s in range(n):  # a loop of its own, which is vectorised
+        asked[s] = a * power(asked[s], b) / n_arms
+    for s in range(n):
+        lane, weakest, least = unsigned(lanes[s]), 0, np.inf
         for j in range(n_arms):
             looks = information[j, lane] * per_look[j]
             if looks < least:
                 weakest, least = j, looks
-        if least < a * power(float(explored[lane] + 1), b) / n_arms:
+        if least < asked[s]:
             action[lane] = best_observer[weakest]
         else:
             lanes[left] = lane
