@@ -192,6 +192,7 @@ class WarmSimplex:
             matrix, transposed, row_scale, column_scale, unseen, float(gap_floor), self._exact
         )
         self.state = simplex_batch.new_state(k, size)
+        self._room = simplex_batch.new_room(self.state)
         self._status = np.zeros(size, dtype=np.int64)
 
     @property
@@ -214,7 +215,7 @@ class WarmSimplex:
         if means.shape != shape or allocation.shape != shape:
             raise ValueError(f"means and allocation have shapes {means.shape} and {allocation.shape}, expected {shape}")
         status = self._status[: lanes.size]
-        worst = simplex_batch.solve_lanes(self._program, self.state, means, lanes, allocation, status)
+        worst = simplex_batch.solve_lanes(self._program, self.state, self._room, means, lanes, allocation, status)
         self.solves += lanes.size
         if worst == simplex.SOLVED:
             return

@@ -3,6 +3,7 @@
 Most estimates leave the basis of the last program optimal. So lanes are first rechecked, all of a block side by side:
 the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The others
 follow one by one. Sums run in the same order for every lane, so what a lane gets does not depend on its neighbours.
+Few plays are basic, and the check reads only their part of the tableau: a sorted copy has it in front.
 
 That is why `recheck` repeats the sums and the certificate of `simplex`: here the lane is the inner loop, which
 vector instructions need. Exchanges differ from lane to lane, and cannot be done so.
@@ -14,11 +15,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from ..numerics.arrays import FloatArray, IntArray
-from ..numerics.kernels import copy_matrix, copy_vector, exp, kernel
+from ..numerics.arrays import FloatArray, IntArray, zeros
+from ..numerics.kernels import argmax, copy_matrix, copy_vector, exp, kernel, lean_kernel, unsigned
 from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve
 
-__all__ = ["Program", "State", "new_state", "solve_lanes"]
+__all__ = ["Program", "State", "new_room", "new_state", "solve_lanes"]
 
 _CLOSE = 1e-11  # of the certificate of a basis that is kept as it is; if it fails, the lane takes the careful way
 _WIDTH = 32  # lanes of a block: enough for a few vector instructions side by side
@@ -53,13 +54,15 @@ class State(NamedTuple):
 class Block(NamedTuple):
     """The programs of W lanes side by side, and what `recheck` finds for them."""
 
+    mean: FloatArray  # (K, W)
     gap: FloatArray  # (K, W); that of the leader is the least of the others
     lower: FloatArray  # 0 for the plays, then the needs, (2 K, W)
     cost: FloatArray  # of the plays, then 0 for the loads, (2 K, W)
-    leader: LabelArray  # (W,)
+    leader: IntArray  # (W,)
     floor: FloatArray  # smallest gap allowed, not finite where the means are not, (W,)
     solution: FloatArray  # the allocation, then its dual: 0 where a variable is not basic, or free, (2 K, W)
     proved: FloatArray  # 1 where that is optimal, else 0, (W,)
+    scratch: FloatArray  # (4, max(K, 4), W)
 
 
 def new_state(n_arms: int, size: int) -> State:
@@ -69,7 +72,23 @@ def new_state(n_arms: int, size: int) -> State:
     labels = np.arange(2 * n_arms, dtype=np.uint32).reshape(2, n_arms)
     basic, nonbasic = (np.tile(half[:, None], (blocks, 1, width)) for half in (labels[1], labels[0]))
     age = np.tile(np.array([-1, 0]), (size, 1))
-    return State(np.zeros((blocks, n_arms, n_arms, width)), basic, nonbasic, age)
+    return State(zeros((blocks, n_arms, n_arms, width)), basic, nonbasic, age)
+
+
+def new_room(state: State) -> tuple[State, Block]:
+    """What `solve_lanes` needs besides: a state for `sort_tableaus` to write to, and a block."""
+    _, k, width = state.basic.shape
+    return new_state(k, len(state.age) if k <= _MOST_ARMS else 0), Block(
+        mean=zeros((k, width)),
+        gap=zeros((k, width)),
+        lower=zeros((2 * k, width)),
+        cost=zeros((2 * k, width)),
+        leader=zeros(width, np.int64),
+        floor=zeros(width),
+        solution=zeros((2 * k, width)),
+        proved=zeros(width),
+        scratch=zeros((4, max(k, 4), width)),
+    )
 
 
 @kernel
@@ -116,22 +135,18 @@ def blind_slope(
     return slope
 
 
-@kernel
-def prepare(program: Program, mean: FloatArray, block: Block) -> None:
-    """Write the programs of a block from its means, (K, W)."""
-    gap, lower, cost, leader, floor = block.gap, block.lower, block.cost, block.leader, block.floor
+@lean_kernel
+def prepare(program: Program, block: Block) -> None:
+    """Write the programs of a block from its means."""
+    mean, gap, lower, cost, leader, floor = block.mean, block.gap, block.lower, block.cost, block.leader, block.floor
     k, width = gap.shape
-    top, low, least = np.empty(width), np.empty(width), np.empty(width)
+    top, low, least = block.scratch[0, 0], block.scratch[0, 1], block.scratch[0, 2]
+    argmax(mean, leader, top)
     for s in range(width):
-        low[s] = top[s] = mean[0, s]
-        leader[s] = 0
-        least[s] = np.inf
-    for i in range(1, k):
+        low[s], least[s] = top[s], np.inf
+    for i in range(k):
         for s in range(width):
-            value = mean[i, s]
-            leader[s] = i if value > top[s] else leader[s]
-            top[s] = value if value > top[s] else top[s]
-            low[s] = value if value < low[s] else low[s]
+            low[s] = mean[i, s] if mean[i, s] < low[s] else low[s]
     for s in range(width):
         spread = top[s] - low[s]
         floor[s] = program.gap_floor * (spread if spread > 1.0 else 1.0)
@@ -149,44 +164,80 @@ def prepare(program: Program, mean: FloatArray, block: Block) -> None:
     for j in range(k):
         scale = program.row_scale[j]
         for s in range(width):
-            value = gap[j, s]
-            lower[k + j, s] = program.unseen[leader[s], j] * (2.0 / (value * value)) * scale
+            lower[k + j, s] = program.unseen[unsigned(leader[s]), j]
+        for s in range(width):
+            lower[k + j, s] = lower[k + j, s] * (2.0 / (gap[j, s] * gap[j, s])) * scale
 
 
-@kernel
-def recheck(program: Program, state: State, number: int, block: Block, scratch: FloatArray) -> None:
-    """Write the basic solution that each lane's last tableau gives now, and if it is proved; scratch is (4, K, W)."""
-    tableau, basic, nonbasic = state.tableau[number], state.basic[number], state.nonbasic[number]
-    lower, cost, solution, proved = block.lower, block.cost, block.solution, block.proved
+@lean_kernel
+def sort_tableaus(state: State, number: int, front: State, order: LabelArray) -> None:
+    """Copy a block's state to ``front``, the rows of plays and the columns of loads first; order is scratch (2, K).
+
+    They are equally many, and keep their order, as does every sum over them. Other entries are multiplied by 0, and so
+    not copied. A lane whose age is the same in both has made no exchange since it was copied.
+    """
+    _, k, width = state.basic.shape
+    for s in range(min(width, len(state.age) - number * width)):
+        lane = unsigned(number * width + s)
+        if front.age[lane, 0] == state.age[lane, 0] and front.age[lane, 1] == state.age[lane, 1]:
+            continue
+        front.age[lane, 0], front.age[lane, 1] = state.age[lane, 0], state.age[lane, 1]
+        rows = columns = 0
+        for i in range(k):
+            row, column = state.basic[number, i, s], state.nonbasic[number, i, s]
+            at = rows if row < k else k - 1 - (i - rows)  # the others fill up from the end
+            order[0, at], front.basic[number, at, s] = i, row
+            rows += int(row < k)
+            at = columns if column >= k else k - 1 - (i - columns)
+            order[1, at], front.nonbasic[number, at, s] = i, column
+            columns += int(column >= k)
+        for i in range(rows):
+            for q in range(columns):
+                front.tableau[number, i, q, s] = state.tableau[number, order[0, i], order[1, q], s]
+
+
+@lean_kernel
+def recheck(program: Program, front: State, number: int, block: Block) -> None:
+    """Write the basic solution that each lane's last tableau, sorted, gives now, and if it is proved."""
+    tableau, basic, nonbasic = front.tableau[number], front.basic[number], front.nonbasic[number]
+    lower, cost, solution, proved, scratch = block.lower, block.cost, block.solution, block.proved, block.scratch
     x, d, bound, rate = scratch[0], scratch[1], scratch[2], scratch[3]
-    k, width = x.shape
+    k, width = basic.shape
+    used = 0  # rows in which some lane has a play
     for i in range(k):
+        is_play = False
+        for s in range(width):
+            is_play |= basic[i, s] < k
+        used += int(is_play)
+    for i in range(used):
         for s in range(width):
             bound[i, s] = lower[nonbasic[i, s], s]
             rate[i, s] = cost[basic[i, s], s]
-            x[i, s] = 0.0
-            d[i, s] = cost[nonbasic[i, s], s]
-    for i in range(k):
-        for q in range(k):
+        for s in range(width):
+            x[i, s] = d[i, s] = 0.0
+    for i in range(used):
+        for q in range(used):
             for s in range(width):
                 entry = tableau[i, q, s]
                 x[i, s] += entry * bound[q, s]
                 d[q, s] += entry * rate[i, s]
-    for i in range(k):
+    solution.fill(0.0)
+    for i in range(used):
         for s in range(width):
             x[i, s] = x[i, s] if (rate[i, s] > 0.0) & (x[i, s] > 0.0) else 0.0
             d[i, s] = d[i, s] if (bound[i, s] > 0.0) & (d[i, s] > 0.0) else 0.0
         for s in range(width):
             solution[basic[i, s], s] = x[i, s]
             solution[nonbasic[i, s], s] = d[i, s]
-    spent, earned, load, price = np.zeros(width), np.zeros(width), np.empty(width), np.empty(width)
+    spent, earned, load, price = x[0], x[1], x[2], x[3]
     for s in range(width):
-        proved[s] = 1.0
+        spent[s], earned[s], proved[s] = 0.0, 0.0, 1.0
     for j in range(k):
-        for s in range(width):
+        for s in range(width):  # one loop for both would have too many arrays to be vectorised
             spent[s] += cost[j, s] * solution[j, s]
-            earned[s] += lower[k + j, s] * solution[k + j, s]
             load[s] = 0.0
+        for s in range(width):
+            earned[s] += lower[k + j, s] * solution[k + j, s]
             price[s] = 0.0
         for i in range(k):
             forth, back = program.matrix[j, i], program.matrix[i, j]
@@ -241,7 +292,13 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
 
 @kernel
 def solve_lanes(
-    program: Program, state: State, means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray
+    program: Program,
+    state: State,
+    room: tuple[State, Block],
+    means: FloatArray,
+    lanes: IntArray,
+    allocation: FloatArray,
+    status: IntArray,
 ) -> int:
     """Solve the allocation program of each listed lane; see `bandits.theory.information_lp.WarmSimplex`.
 
@@ -249,17 +306,9 @@ def solve_lanes(
     changed, or that are blind, follow one by one. Means and allocation have shape (K, B), status that of lanes (n,).
     The worst status is returned.
     """
-    k, width = program.matrix.shape[0], state.tableau.shape[3]
-    mean, scratch, work = np.empty((k, width)), np.empty((4, k, width)), new_work(k, k)
-    block = Block(
-        gap=np.empty((k, width)),
-        lower=np.zeros((2 * k, width)),
-        cost=np.zeros((2 * k, width)),
-        leader=np.empty(width, dtype=np.uint32),
-        floor=np.empty(width),
-        solution=np.empty((2 * k, width)),
-        proved=np.zeros(width),
-    )
+    front, block = room
+    k, width = block.mean.shape
+    mean, work, order = block.mean, new_work(k, k), np.empty((2, k), dtype=np.uint32)
     prepared, worst = -1, SOLVED
     for n in range(lanes.size):
         lane = lanes[n]
@@ -268,18 +317,20 @@ def solve_lanes(
             inside = min(width, means.shape[1] - prepared * width)
             for i in range(k):
                 for s in range(inside):
-                    mean[i, s] = means[i, prepared * width + s]
+                    mean[i, s] = means[i, unsigned(prepared * width + s)]
                 for s in range(inside, width):
                     mean[i, s] = mean[i, 0]
-            prepare(program, mean, block)
+            prepare(program, block)
             if k <= _MOST_ARMS:
-                recheck(program, state, prepared, block, scratch)
-        s = lane - prepared * width
-        blind = program.exact and program.unseen[block.leader[s], block.leader[s]] > 0.0
+                sort_tableaus(state, prepared, front, order)
+                recheck(program, front, prepared, block)
+        s = unsigned(lane - prepared * width)
+        leader = unsigned(block.leader[s])
+        blind = program.exact and program.unseen[leader, leader] > 0.0
         status[n] = SOLVED
-        if block.proved[s] > 0.0 and not blind and block.floor[s] < np.inf and state.age[lane, 0] >= 0:
+        if block.proved[s] > 0.0 and not blind and block.floor[s] < np.inf and state.age[unsigned(lane), 0] >= 0:
             for i in range(k):
-                allocation[i, lane] = block.solution[i, s] * program.column_scale[i]
+                allocation[i, unsigned(lane)] = block.solution[i, s] * program.column_scale[i]
             continue
         finite = True
         for i in range(k):

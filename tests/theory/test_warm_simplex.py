@@ -73,6 +73,27 @@ def test_a_lane_does_not_depend_on_the_batch(n):
     assert whole.solves == parts.solves > 0
 
 
+def test_a_recheck_of_the_sorted_tableau_gives_the_bits_of_the_simplex():
+    """Also in a solver that has nothing but the state of another one, as in a policy that was loaded."""
+    rng = np.random.default_rng(7)
+    means, sigma = random_instance(rng, 10)
+    size, every = 40, np.arange(40)
+    warm, c = WarmSimplex(precisions(sigma), size), np.zeros((10, size))
+    for estimate in drifting(rng, sigma, means, size, 200):
+        warm.solve(estimate, every, c)
+    loaded, again = WarmSimplex(precisions(sigma), size), np.zeros((10, size))
+    loaded.state = warm.state
+    loaded.solve(estimate, every, again)
+    _, block = loaded._room
+    assert block.proved[:8].all()
+    assert (again == c).all()
+    work = simplex.new_work(10, 10)
+    for lane in range(32, size):
+        assert simplex_batch.solve_lane(warm._program, warm.state, lane, block, work) == simplex.SOLVED
+        assert (work.c * warm._program.column_scale == c[:, lane]).all()
+    assert (c[:, 32:] > 0).sum() > 8
+
+
 def test_lanes_that_are_not_listed_stay_as_they_are():
     warm, c = WarmSimplex(precisions(standard(1, 1, 1)), 3), np.full((3, 3), 7.0)
     warm.solve(np.tile(np.array([[1.0], [0.5], [0.0]]), 3), np.array([1]), c)
@@ -131,8 +152,8 @@ def test_the_batch_checks_shapes_and_kind():
 def test_a_lane_that_fails_is_rescued_by_highs_and_counted(monkeypatch, kind):
     real = simplex_batch.solve_lanes
 
-    def failing(program, state, means, lanes, allocation, status):
-        real(program, state, means, lanes, allocation, status)
+    def failing(program, state, room, means, lanes, allocation, status):
+        real(program, state, room, means, lanes, allocation, status)
         allocation[:, lanes[1]] = -1.0
         status[1] = simplex.FAILED
 
