@@ -42,19 +42,25 @@ T = TypeVar("T")
 
 
 @inline
+def bonus_factor(scale: float, alpha: float, t: int) -> float:
+    """``scale * sqrt(alpha * log(t))``, but above 0, so that arms without a play come first in round 1, too."""
+    return max(scale * math.sqrt(alpha * log(t)), 1e-100)
+
+
+@inline
 def index_of(reward_sum: float, width: float, factor: float) -> float:
     """``mean + factor * width``, where the width is 1 / sqrt(pulls), so the mean is ``reward_sum * width^2``."""
     return width * (reward_sum * width + factor)
 
 
 @kernel
-def choose_slots(reward_sum: FloatArray, width: FloatArray, factor: float, slot: IntArray) -> None:
+def choose_slots(reward_sum: FloatArray, width: FloatArray, scale: float, alpha: float, t: int, slot: IntArray) -> None:
     """Slot with the largest index for every learner and lane, the first of equals: (N, A, B) to (N, B).
 
     Four slots at a time: the rows ``best`` and ``at`` (B,) are read and written a quarter as often.
     """
     n_slots, best, at = width.shape[1], np.empty(slot.shape[1]), np.empty(slot.shape[1])
-    by_four = n_slots - n_slots % 4
+    by_four, factor = n_slots - n_slots % 4, bonus_factor(scale, alpha, t)
     for i in range(width.shape[0]):
         for b in range(best.size):
             best[b] = -HUGE
@@ -91,8 +97,18 @@ def choose_slots(reward_sum: FloatArray, width: FloatArray, factor: float, slot:
 
 
 @kernel
-def take_arms(arms: IntArray, slot: IntArray, action: IntArray) -> None:
-    """The arm in each chosen slot: arms (N, A, B), slot and action (N, B)."""
+def choose_arms(
+    reward_sum: FloatArray,
+    width: FloatArray,
+    scale: float,
+    alpha: float,
+    arms: IntArray,
+    slot: IntArray,
+    t: int,
+    action: IntArray,
+) -> None:
+    """`choose_slots`, and the arm in each chosen slot: arms (N, A, B), slot and action (N, B)."""
+    choose_slots(reward_sum, width, scale, alpha, t, slot)
     for i in range(slot.shape[0]):
         for b in range(slot.shape[1]):
             action[i, b] = arms[i, unsigned(slot[i, b]), b]
@@ -112,14 +128,15 @@ def absorb_slots(
 
     In the order of learners; ``roots[n]`` is 1 / sqrt(n).
     """
+    _, n_slots, size = pulls.shape
     for i in range(slot.shape[0]):
-        m = table[i]
-        for b in range(slot.shape[1]):
-            s = unsigned(slot[i, b])
-            n = pulls[m, s, b] + 1.0
-            pulls[m, s, b] = n
-            reward_sum[m, s, b] += reward[i, b]
-            width[m, s, b] = roots[unsigned(n)] if n < roots.size else 1.0 / np.sqrt(n)
+        first = table[i] * n_slots * size
+        for b in range(size):
+            j = unsigned(first + slot[i, b] * size + b)  # one product for three arrays
+            n = pulls.flat[j] + 1.0
+            pulls.flat[j] = n
+            reward_sum.flat[j] += reward[i, b]
+            width.flat[j] = roots[unsigned(int(n))] if n < roots.size else 1.0 / np.sqrt(n)
 
 
 class ActiveArms(Family):
@@ -149,9 +166,7 @@ class ActiveArms(Family):
         self._roots = inverse_roots(1024)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        factor = bonus_factor(self.scale, self.alpha, t)
-        choose_slots(self.reward_sum, self.width, factor, self._slot)
-        take_arms(self.arms, self._slot, self._action)
+        choose_arms(self.reward_sum, self.width, self.scale, self.alpha, self.arms, self._slot, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -188,11 +203,6 @@ def players_who_collide(problem: Problem) -> int:
     if problem.network is not None:
         raise UnsupportedProblem("is for players who collide, and these do not: play gosine, or this on channels")
     return n_players
-
-
-def bonus_factor(scale: float, alpha: float, t: int) -> float:
-    """``scale * sqrt(alpha * log(t))``, but above 0, so that arms without a play come first in round 1, too."""
-    return max(scale * math.sqrt(alpha * log(t)), 1e-100)
 
 
 def reward_width(problem: Problem) -> float:

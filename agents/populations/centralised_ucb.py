@@ -25,7 +25,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_positive
 from ..stochastic.ucb1 import inverse_roots
-from ._population import absorb_slots, bonus_factor, choose_slots, required, reward_width
+from ._population import absorb_slots, choose_slots, required, reward_width
 
 __all__ = ["CentralisedUCB"]
 
@@ -59,11 +59,10 @@ class CentralisedUCB:
         self._action = np.empty((self._bandit.size, streams.size), dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        factor = bonus_factor(self.scale, self.alpha, t)
         if self._play is not None:
-            self._play_in_turn(t, factor, self._play)
+            self._play_in_turn(t, self._play)
         else:
-            choose_slots(self.reward_sum, self.width, factor, self._choice)
+            choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._choice)
             np.take(self._choice, self._bandit, axis=0, out=self._action)
         return self._action
 
@@ -76,10 +75,10 @@ class CentralisedUCB:
         """Every learner may play every arm: shape (N, B)."""
         return np.ones(self._action.shape, dtype=np.bool_)
 
-    def _play_in_turn(self, t: int, factor: float, play: Callable[[int, IntArray, IntArray], FloatArray]) -> None:
+    def _play_in_turn(self, t: int, play: Callable[[int, IntArray, IntArray], FloatArray]) -> None:
         """One learner of each bandit after the other; learners of different bandits do not wait for each other."""
         for learners in self._turns:
-            choose_slots(self.reward_sum, self.width, factor, self._choice)
+            choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._choice)
             bandit = self._bandit[learners]
             arm = self._choice[bandit]
             self._action[learners] = arm

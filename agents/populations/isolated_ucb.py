@@ -49,11 +49,10 @@ class IsolatedUCB(ActiveArms):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose one arm per learner and replication, which here is its slot: int64, shape (N, B)."""
-        factor = bonus_factor(self.scale, self.alpha, t)
         if self._ties is None:
-            choose_slots(self.reward_sum, self.width, factor, self._slot)
+            choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._slot)
             return self._slot
-        index = self.width * (self.reward_sum * self.width + factor)
+        index = self.width * (self.reward_sum * self.width + bonus_factor(self.scale, self.alpha, t))
         draws = self._ties.uniforms(t, index.shape[0] * index.shape[1]).reshape(index.shape)
         for player in range(len(index)):
             argmax_random(index[player], draws[player], self._slot[player], np.empty(index.shape[2]))

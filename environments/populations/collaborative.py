@@ -20,13 +20,14 @@ References:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 from typing import Any, Literal
 
 import numpy as np
 
 from bandits.network import Design, Network
 from bandits.numerics.arrays import empty
-from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.kernels import lean_kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem, method
@@ -41,7 +42,7 @@ from ._gossip_matrix import gossip_matrix, reached, resolve
 __all__ = ["Collaborative", "reference_means"]
 
 
-@kernel
+@lean_kernel
 def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
     """One number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
 
@@ -62,34 +63,33 @@ def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
                 x[b] = u
 
 
-@kernel
+@lean_kernel
 def pay(
-    means: FloatArray,
-    sd: float,
-    bandit: IntArray,
-    learners: IntArray,
-    arm: IntArray,
-    noise: FloatArray,
-    reward: FloatArray,
-) -> None:
-    """Rewards of the arms (G, B) of learners (G,): means (M, K), noise (N, B); sd < 0 for Bernoulli arms."""
+    means: FloatArray, top: FloatArray, sd: float, learners: IntArray, noise: FloatArray,
+    arm: IntArray, reward: FloatArray, regret: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Reward and regret of the arms of some learners (G,), all (G, B); sd < 0 for Bernoulli arms.
+
+    Every learner has its means (N, K), the largest of them (N,) and its noise (N, B).
+    """
     for g in range(learners.size):
-        mean, z = means[bandit[learners[g]]], noise[learners[g]]
-        if sd < 0.0:
-            for b in range(arm.shape[1]):
-                reward[g, b] = 1.0 if z[b] < mean[unsigned(arm[g, b])] else 0.0
-        else:
-            for b in range(arm.shape[1]):
-                reward[g, b] = mean[unsigned(arm[g, b])] + sd * z[b]
+        own, best, z = means[learners[g]], top[learners[g]], noise[learners[g]]
+        for b in range(arm.shape[1]):  # the look-up is a loop of its own: else none is vectorised
+            reward[g, b] = own[unsigned(arm[g, b])]
+        for b in range(arm.shape[1]):
+            mean = reward[g, b]
+            reward[g, b] = mean + sd * z[b] if sd >= 0.0 else 1.0 if z[b] < mean else 0.0
+            regret[g, b] = best - mean
 
 
-@kernel
-def take_gaps(gaps: FloatArray, bandit: IntArray, action: IntArray, regret: FloatArray) -> None:
-    """Every learner's gap: gaps (M, K), action and regret (N, B)."""
-    for i in range(action.shape[0]):
-        gap = gaps[bandit[i]]
-        for b in range(action.shape[1]):
-            regret[i, b] = gap[unsigned(action[i, b])]
+@lean_kernel
+def play_round(
+    key: Key, means: FloatArray, top: FloatArray, sd: float, everyone: IntArray, noise: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Draw the noise of round t, and `pay` all learners."""
+    draw_noise(key, t, sd >= 0.0, noise)
+    pay(means, top, sd, everyone, noise, action, reward, regret)
 
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
@@ -185,7 +185,7 @@ class Collaborative(BaseEnvironment):
         self._key = streams.reward.key
         shape = (n_learners, streams.size)
         self._noise = empty(shape)
-        self._noise_round = 0
+        self._arms = self.means[self.bandit], self.means.max(axis=1)[self.bandit], self._sd
         self._feedback = Feedback(empty(shape), empty(shape))
         self._has_played, self._played = np.zeros(n_learners, dtype=np.bool_), np.empty(shape, dtype=np.int64)
         self._in_turn = False  # whether anybody has played in this round yet
@@ -206,10 +206,8 @@ class Collaborative(BaseEnvironment):
             if (action != self._played)[self._has_played].any():
                 raise ValueError("a learner played in turn, and its action is another arm now")
             self._has_played[:] = self._in_turn = False
-        self._draw(t)
         out = self._feedback
-        pay(self.means, self._sd, self.bandit, self._everyone, action, self._noise, out.reward)
-        take_gaps(self._gaps, self.bandit, action, out.regret)
+        play_round(self._key, *self._arms, self._everyone, self._noise, t, action, out.reward, out.regret)
         return out
 
     def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
@@ -220,17 +218,13 @@ class Collaborative(BaseEnvironment):
         """
         if self._has_played[learners].any():
             raise ValueError(f"one of the learners {learners.tolist()} has played in this round: each plays once")
+        if not self._in_turn:
+            draw_noise(self._key, t, self._gaussian, self._noise)
         self._has_played[learners] = self._in_turn = True
         self._played[learners] = arm
-        self._draw(t)
         reward = np.empty(arm.shape)
-        pay(self.means, self._sd, self.bandit, learners, arm, self._noise, reward)
+        pay(*self._arms, learners, self._noise, arm, reward, np.empty(arm.shape))
         return reward
-
-    def _draw(self, t: int) -> None:
-        if self._noise_round != t:
-            draw_noise(self._key, t, self._gaussian, self._noise)
-            self._noise_round = t
 
     def watch(self, agent: Any) -> None:
         """Log from now on which learners hold their bandit's best arm, if the agent says so."""
@@ -240,10 +234,11 @@ class Collaborative(BaseEnvironment):
         """Cumulative messages and bits of each learner, and whether it holds its bandit's best arm, each (N, B)."""
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
         if self._holds is not None:
-            held = [self._holds(arm) for arm in self._best_arms()]
+            held = [self._holds(arm) for arm in self._best_arms]
             columns["holders"] = np.logical_or.reduce(held).astype(np.int64)
         return columns
 
+    @cached_property
     def _best_arms(self) -> list[IntArray]:
         """Each learner's first best arm, its second, and so on, each (N,); who has fewer repeats the last."""
         tied = (self._gaps == 0.0)[self.bandit]
