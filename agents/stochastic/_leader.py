@@ -163,8 +163,8 @@ def kernels_of(
         follow: ``(lead, b, reward)`` absorbs a reward of the leader.
         near: ``(total, pulls, own)`` returns about the index.
         compare: ``(total, pulls, mark)`` returns the mark, which it may move, the level at which the index reaches it,
-            how wrong that level may be, the slope of the index there, and a ``proof``. A negative slope says that the
-            index is above the mark at every level, and NaN that the comparison has failed.
+            how wrong that level and the logarithm of the slope may be, the slope of the index there, and a ``proof``. A
+            negative slope says that the index is above the mark at every level, and NaN that the comparison has failed.
         index_of: ``(total, pulls, own)`` returns the index, and a tangent: its value at that level, and its slope.
         begin_lead: ``(lead, b, proof, error, slope)`` notes why an arm is above its mark.
         end_lead: ``(lead, b, level)`` returns ``anchor`` and ``slope`` of the leader, if the slope is positive.
@@ -267,8 +267,9 @@ def kernels_of(
                 elif not is_index:
                     bounded = own[i] > 0.0 and 0.0 < slope[i] < HUGE
                     if bounded:
-                        anchor = mark[i] + (own[i] - level - needed[i] + error[i]) * slope[i]
-                        _note(known, a, lane, 0.0, anchor + MARGIN, slope[i])
+                        excess, rise = own[i] - needed[i] + error[i], slope[i] * (1.0 + error[i])
+                        now = mark[i] + (excess + abs(excess) * error[i]) * slope[i]
+                        _note(known, a, lane, 0.0, now + MARGIN - rise * level, rise)
                     lanes[undecided], tries[undecided] = lane, tries[i] + 1.0 if bounded else _COMPARISONS
                     undecided += 1
             m = undecided

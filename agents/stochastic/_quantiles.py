@@ -21,6 +21,7 @@ __all__ = [
     "beta_tail",
     "beta_upper_quantile",
     "far_beta_tail",
+    "far_from_mean",
     "near_beta_quantile",
     "normal_upper_quantile",
     "stirling_rest",
@@ -79,9 +80,10 @@ def _next_term(fraction: Fraction, m: int, y: float, a: float, b: float) -> Frac
 
 
 @inline
-def _has_settled(fraction: Fraction, precision: float) -> bool:
+def _last_change(fraction: Fraction) -> tuple[float, float]:
+    """By which share the last term has changed the fraction, as a numerator and a denominator."""
     ratio = fraction.above * fraction.last_below
-    return abs(ratio - fraction.last_above * fraction.below) <= precision * ratio
+    return abs(ratio - fraction.last_above * fraction.below), ratio
 
 
 @inline
@@ -105,7 +107,8 @@ def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, fl
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 100_000):
         terms = _next_term(terms, m, 1.0 - x, a, b)
-        if _has_settled(terms, precision):
+        change, whole = _last_change(terms)
+        if change <= precision * whole:
             break
         if terms.below > 1e100:
             terms = Fraction(1e-100 * terms[0], 1e-100 * terms[1], 1e-100 * terms[2], 1e-100 * terms[3], *terms[4:])
@@ -113,17 +116,26 @@ def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, fl
 
 
 @inline
-def far_beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, float, bool]:
-    """`beta_tail` from eight terms, and whether they suffice. A loop over this is vectorised.
+def far_beta_tail(x: float, a: float, b: float) -> tuple[float, float, float]:
+    """`beta_tail` from eight terms, and a bound on the errors of both logarithms. A loop over this is vectorised.
 
-    The logarithm of the tail has another error of 6e-7 at most, which the hazard has not.
+    From `far_from_mean` on, all further terms change less than the eighth. In the logarithm of the density, the product
+    of tail and hazard, the error is 6e-7 at most.
     """
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 9):
         terms = _next_term(terms, m, 1.0 - x, a, b)
     rest = _near_stirling_rest(a + b) - _near_stirling_rest(a) - _near_stirling_rest(b)
     log_tail, hazard = _tail_of(terms, x, a, b, rest)
-    return log_tail, hazard, _has_settled(terms, precision)
+    change, whole = _last_change(terms)
+    return log_tail, hazard, 2.0 * change / abs(whole) + 1e-5
+
+
+@inline
+def far_from_mean(a: float, b: float) -> float:
+    """One standard deviation above the mean of Beta(a, b), or half the way to 1 if that is less."""
+    spread: float = np.sqrt(a * b / (a + b + 1.0))
+    return (a + min(0.5 * b, spread)) / (a + b)
 
 
 @inline

@@ -35,14 +35,14 @@ from .._checks import check_at_least
 from ._index import IndexPolicy, Tie
 from ._kl import log_above
 from ._leader import Leaders, kernels_of, nothing_known
-from ._quantiles import beta_upper_quantile, far_beta_tail, near_beta_quantile, normal_upper_quantile
+from ._quantiles import beta_upper_quantile, far_beta_tail, far_from_mean, near_beta_quantile, normal_upper_quantile
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
 _EXPIRES = 1024  # plays after which a mark is renewed, before rounding errors add up
 _ROUNDING = 1e-11  # more than they add up to in a tail probability
-_ERROR = 1e-4  # of the logarithm of a tail probability that is compared, at most
+_ERROR = 0.1  # of the logarithm of a tail probability that is compared, at most
 _FACTOR = 1e-6  # of the logarithm of a factor that all of a lead's probabilities share, at most
 
 
@@ -110,9 +110,9 @@ def _near(total: float, pulls: float, level: float) -> float:
 @inline
 def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
     a, b = 1.0 + total, 1.0 + pulls - total
-    mark = max(mark, a / (a + b))  # below the mean, the tail would be wrong
-    log_tail, hazard, settled = far_beta_tail(mark, a, b, 0.1 * _ERROR)
-    return mark, -log_tail, _ERROR, 1.0 / hazard if settled else np.nan, exp(log_tail)
+    mark = max(mark, far_from_mean(a, b))
+    log_tail, hazard, error = far_beta_tail(mark, a, b)
+    return mark, -log_tail, error, 1.0 / hazard if error < _ERROR else np.nan, exp(log_tail)
 
 
 @inline

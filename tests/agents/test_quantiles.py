@@ -5,7 +5,7 @@ import math
 
 import numpy as np
 import pytest
-from scipy import special
+from scipy import special, stats
 
 quantiles = importlib.import_module("bandits.agents.stochastic._quantiles")
 
@@ -41,13 +41,14 @@ def test_beta_tail_equals_scipy_as_precisely_as_asked():
                     assert hazard == pytest.approx(density / tail, rel=10 * precision + 1e-9)
 
 
-def test_eight_terms_give_the_tail_where_they_say_so_and_that_is_where_bayes_ucb_looks():
+def test_eight_terms_give_the_tail_as_well_as_they_say_and_well_enough_for_every_mark():
     for a, b in grid():
-        for tail in (0.3, 1e-2, 1e-4, 1e-9):
-            x = float(special.betainccinv(a, b, tail))
-            log_tail, _, settled = quantiles.far_beta_tail(x, a, b, 1e-5)
-            assert settled or tail > 1e-3, (a, b, tail)
-            assert not settled or log_tail == pytest.approx(math.log(special.betaincc(a, b, x)), abs=1e-4), (a, b, tail)
+        least = quantiles.far_from_mean(a, b)
+        for x in (least, *np.maximum(least, special.betainccinv(a, b, [0.05, 1e-2, 1e-4, 1e-9]))):
+            log_tail, hazard, error = quantiles.far_beta_tail(x, a, b)
+            tail = special.betaincc(a, b, x)
+            assert abs(log_tail - math.log(tail)) < error < (0.1 if tail > 1e-3 else 1e-4), (a, b, x)
+            assert log_tail + math.log(hazard) == pytest.approx(stats.beta.logpdf(x, a, b), abs=1e-6), (a, b, x)
 
 
 @pytest.mark.parametrize("t", [2, 3, 10, 100, 10_000, 10**9])
