@@ -197,7 +197,9 @@ class _Writer:
                     folder.write_cells(table)
                     folder.write_facts(facts)
             return Run(folder.place, cells, [], False, 0.0)
-        with folder.locked():
+        with folder.locked() as alone:
+            if alone:
+                folder.remove_unfinished()
             for part, why in unfit:
                 self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
             jobs = self.experiment.jobs(cells, self.settings, None)

@@ -243,6 +243,13 @@ class RunFolder(Folder):
         self._fs.move(self._path(part.path), self._path(aside))
         return aside
 
+    def remove_unfinished(self) -> None:
+        """Remove the files that a writer was killed in the middle of. Only for who is sure to hold the lock."""
+        for pattern in (".run.json.*.tmp", ".cells.parquet.*.tmp", "log/*/.*.tmp", "tensors/*/.*.tmp"):
+            for path in self.path.glob(pattern):
+                with suppress(OSError):  # they are in nobody's way
+                    path.unlink()
+
     def logged_cells(self) -> set[str]:
         """Keys of the cells that have a log."""
         return {name.removeprefix("cell=") for name in self._names("log") if name.startswith("cell=")}

@@ -86,6 +86,17 @@ def test_a_start_that_was_killed_before_it_wrote_run_json_is_in_nobodys_way(tmp_
     assert load(tmp_path / "r").to_pandas().equals(expected)
 
 
+def test_resume_removes_what_a_killed_writer_left_and_not_what_a_report_writes(tmp_path, expected):
+    start(TINY, tmp_path, SERIAL)
+    part = next(tmp_path.glob("log/*/*.parquet"))
+    part.rename(part.with_name(f".{part.name}.0a1b2c3d.tmp"))
+    for name in (".run.json.0a1b2c3d.tmp", ".report.html.0a1b2c3d.tmp"):
+        (tmp_path / name).touch()
+    resume(tmp_path, SERIAL)
+    assert [path.name for path in tmp_path.rglob("*.tmp")] == [".report.html.0a1b2c3d.tmp"]
+    assert load(tmp_path).to_pandas().equals(expected)
+
+
 FACTS = {
     "schema": 1, "streams": 1, "experiment": {}, "status": "running", "left_out": [], "failures": [], "timing": {},
     "plugins": [], "versions": {},
