@@ -53,7 +53,7 @@ def print_parts(parts: Parts) -> None:
 
 
 def print_table(
-    title: str, columns: Sequence[str], rows: Sequence[Sequence[str | Text]], right: Sequence[int] | None = None
+    title: str, columns: Sequence[str | Text], rows: Sequence[Sequence[str | Text]], right: Sequence[int] | None = None
 ) -> None:
     """Print a table. Where the terminal is narrow, names are broken between their parameters, and numbers never.
 
@@ -71,7 +71,7 @@ def print_table(
     console = Console(highlight=False)
     if not console.is_terminal:  # a pipe or a file must not wrap or cut
         console = Console(highlight=False, width=10_000)
-    heads = [Text("\n".join(map(one_line, column.split("\n")))) for column in columns]
+    heads = [Text("\n".join(map(one_line, str(column).split("\n")))) for column in columns]
     cells = [[cell if isinstance(cell, Text) else rich_line(cell) for cell in row] for row in rows]
     right = range(1, len(columns)) if right is None else right
     widths = {i: max(_width(row[i]) for row in cells) for i in right if cells}
