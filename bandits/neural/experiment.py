@@ -227,13 +227,14 @@ class NeuralExperiment:
                     return paths | {size: True} | sizes
         return None
 
-    def plan(self, *, lenient: bool = False) -> tuple[list[TrialCell | TrainingCell], list[LeftOut]]:
+    def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[list[TrialCell | TrainingCell], list[LeftOut]]:
         """Build every trial once, as a check. Return the cells, and the trials left out: none, if it is not lenient.
 
         This also runs the checks of each trial. Models that trials need come first, each once.
 
         Args:
             lenient: Leave out what is wrong, with the error as the reason.
+            workers: Has no effect: a batch that does not fit into memory is halved.
 
         Raises:
             UsageError: A name or a parameter is wrong, or a trial is declared twice.

@@ -12,6 +12,8 @@ from typing import Any
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
+from .memory import memory_left
+
 __all__ = ["FloatArray", "IntArray", "empty", "full", "zeros"]
 
 FloatArray = NDArray[np.float64]
@@ -19,14 +21,17 @@ IntArray = NDArray[np.int64]
 
 _LINE = 64  # bytes
 _SMALL = 4096  # bytes; below this, it takes longer to align an array than to read it
+_LARGE = 2**26  # bytes; from here on, it takes less time to ask whether an array fits than to fill it
 
 
 def empty(shape: int | tuple[int, ...], dtype: DTypeLike = np.float64) -> NDArray[Any]:
-    """Like `np.empty`."""
+    """Like `np.empty`, but it raises `MemoryError` for an array that could not be filled."""
     dtype = np.dtype(dtype)
     size = math.prod(shape if isinstance(shape, tuple) else (shape,)) * dtype.itemsize
     if size < _SMALL:
         return np.empty(shape, dtype)
+    if size >= _LARGE and size > memory_left():
+        raise MemoryError(f"no memory is left for an array of shape {shape}")
     room = np.empty(size + _LINE, dtype=np.uint8)
     start = -room.ctypes.data % _LINE
     return room[start : start + size].view(dtype).reshape(shape)

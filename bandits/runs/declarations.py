@@ -38,11 +38,12 @@ class Planned:
     table: pa.Table
 
 
-def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False) -> Planned:
+def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False, workers: int = 1) -> Planned:
     """Plan an experiment, which constructs its agents and environments.
 
     An agent whose constructor ends or blocks its process is planned all the same: it costs its own cells only, which
-    fail as they are played. If ``lenient``, what else is wrong costs its own cells, too: they are left out.
+    fail as they are played. If ``lenient``, what else is wrong costs its own cells, too: they are left out. So many
+    ``workers`` will share this machine's memory.
 
     Raises:
         UsageError: It cannot be run.
@@ -50,13 +51,13 @@ def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False) -> 
     """
     what = "constructing agents and environments"
     try:
-        cells, left_out, description = apart(what, _plan, experiment, lenient)
+        cells, left_out, description = apart(what, _plan, experiment, lenient, workers)
     except PlayError:
         agents = getattr(experiment, "agents", ())
         broken = [spec.full_label for spec in agents if _breaks(experiment.replace(agents=[spec]), apart)]
         if len(broken) == len(agents):
             raise
-        cells, left_out, description = apart(what, _plan, experiment, lenient, broken)
+        cells, left_out, description = apart(what, _plan, experiment, lenient, workers, broken)
     return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
 
 
@@ -71,8 +72,8 @@ def _breaks(experiment: Declaration, apart: Apart) -> bool:
     return False
 
 
-def _plan(experiment: Any, lenient: bool = False, unbuilt: Sequence[str] = ()) -> tuple[Any, ...]:
-    cells, left_out = experiment.plan(*([unbuilt] if unbuilt else []), lenient=lenient)
+def _plan(experiment: Any, lenient: bool = False, workers: int = 1, unbuilt: Sequence[str] = ()) -> tuple[Any, ...]:
+    cells, left_out = experiment.plan(*([unbuilt] if unbuilt else []), lenient=lenient, workers=workers)
     return cells, left_out, experiment.describe(cells)
 
 

@@ -77,7 +77,7 @@ def start(
     stop_workers_here()
     settings, progress = settings or Settings(), progress or bars_on_terminal(experiment.horizon)
     with Apart(settings.task_timeout, progress) as apart:
-        plan = planned(experiment, apart)
+        plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
     facts = {
         "schema": SCHEMA_VERSION,
@@ -187,7 +187,8 @@ class _Writer:
     def resume(self, apart: Apart) -> Run:
         """Find the cells that can go on, set damaged parts aside, and play. A finished run is not even locked."""
         folder, facts, replications = self.folder, self.facts, self.experiment.replications
-        cells, others, table, described = continued(folder, facts, planned(self.experiment, apart, lenient=True))
+        plan = planned(self.experiment, apart, lenient=True, workers=self.settings.workers_here)
+        cells, others, table, described = continued(folder, facts, plan)
         stuck = lacking(folder, others, replications)
         unfit = [(part, why) for cell in cells for part, why in folder.unfit(cell.key)]
         finished = described and facts["status"] == self._final_status

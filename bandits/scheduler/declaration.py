@@ -36,7 +36,7 @@ class Declaration(Protocol):
     def stream_version(self) -> int:
         """Version of the random numbers."""
 
-    def plan(self) -> tuple[Sequence[AnyCell], Sequence[Any]]:
+    def plan(self, *, lenient: bool = False, workers: int = 1) -> tuple[Sequence[AnyCell], Sequence[Any]]:
         """The cells, checked, and the pairs left out, as dataclasses that say why."""
 
     def describe(self, cells: Sequence[Any]) -> tuple[list[dict[str, Any]], pa.Schema]:

@@ -75,3 +75,8 @@ class Settings:
         """Number of processes to use."""
         cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
         return self.workers or cores or 1
+
+    @property
+    def workers_here(self) -> int:
+        """Processes that may play on this machine at once; 1 with a cluster, whose machines are unknown."""
+        return 1 if self.backend == "serial" or self.ray_address is not None else self.worker_count

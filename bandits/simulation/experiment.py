@@ -187,23 +187,28 @@ class Experiment:
             raise BadParameter(f"checkpoints must lie in 1..{self.horizon}, the horizon, got {outside[:5]}")
         return tuple(sorted({*self.checkpoints, self.horizon}))
 
-    def plan(self, unbuilt: Sequence[str] = (), *, lenient: bool = False) -> tuple[list[Cell], list[LeftOut]]:
+    def plan(
+        self, unbuilt: Sequence[str] = (), *, lenient: bool = False, workers: int = 1
+    ) -> tuple[list[Cell], list[LeftOut]]:
         """Build every pair once, as a check. Return the cells, and the pairs that an agent cannot play.
 
         Args:
             unbuilt: Full labels of agents that are not to be built, since that ends the process.
             lenient: Leave out what is wrong, too, with the error as the reason.
+            workers: Processes that will play on this machine, and share its memory.
 
         Raises:
-            UsageError: A name or a parameter is wrong, a pair is declared twice, or no pair can be played.
+            UsageError: A name or a parameter is wrong, a pair is declared twice or too large, or none can be played.
         """
         from ..numerics.streams import Streams
+        from .footprint import check_memory
 
         self._check_size()
         cells: dict[str, Cell] = {}
         left_out = []
         excused = (UsageError,) if lenient else ()
         shared = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
+        tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
                 env = env_spec.build(Streams(self.seed, 2))
@@ -219,6 +224,7 @@ class Experiment:
                         player = cell.build_agent(env, Streams(self.seed, 2))
                         for remark in _remarks(env, player):
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
+                        check_memory(cell.label, env, player, min(workers, tasks))
                 except (UnsupportedProblem, *excused) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
                     continue

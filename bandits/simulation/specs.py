@@ -164,7 +164,7 @@ class Spec:
         """Construct the agent ``(problem, streams)``, the environment ``(streams)`` or the trial ``()``.
 
         Raises:
-            BadParameter: The constructor refused a parameter's value.
+            BadParameter: The constructor refused a parameter's value, or ran out of memory.
             UnsupportedProblem: The agent cannot play the environment.
         """
         entry = lookup(self.kind, self.name)
@@ -180,6 +180,10 @@ class Spec:
             where = "" if entry.origin.startswith("bandits.") else location_of(error)
             remedy = _constructor(self.kind, entry.target, arguments, parameters)
             raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
+        except MemoryError as error:
+            raise BadParameter(
+                f"{self.kind} {self.label} needs more memory than there is here: take fewer arms, features or learners"
+            ) from error
         except (Exception, SystemExit) as error:
             if self.kind == "agent":
                 raise  # costs its own cells only, and is reported with them

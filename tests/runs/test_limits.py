@@ -10,6 +10,7 @@ import pytest
 from bandits import Experiment, Problem, agent, environment, simulate
 from bandits.errors import BadParameter, UsageError
 from bandits.runs import start
+from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.loop import batch_size
 
@@ -42,7 +43,29 @@ def test_a_log_that_the_memory_has_no_room_for():
         simulate(COINS, agent("ucb1"), horizon=1000, replications=10**6)
 
 
+def test_an_array_that_the_memory_has_no_room_for_is_not_filled(tmp_path, monkeypatch):
+    """Linux would give it away, and kill the process as it fills it."""
+    monkeypatch.setattr("bandits.numerics.memory.memory", lambda: 1e8)
+    wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=5000)], agents=[agent("linucb")])
+    with pytest.raises(BadParameter, match=r"linucb needs more memory than there is here: take fewer"):
+        start(wide, tmp_path / "run")
+    assert not (tmp_path / "run").exists()
+
+
+def test_workers_that_the_memory_has_no_room_for(tmp_path, monkeypatch):
+    """Two replications have a matrix of 8 MB each."""
+    monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 7e7)
+    wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=1000)], agents=[agent("linucb")])
+    with pytest.raises(BadParameter, match=r"needs 16.* MB .* each of 4 workers, and here are 70 MB: use --workers 3"):
+        start(wide, tmp_path / "run", Settings(workers=4))
+    assert len(wide.plan(workers=3)[0]) == len(wide.replace(replications=3).plan(workers=4)[0]) == 1
+    monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 1e7)
+    with pytest.raises(BadParameter, match=r"MB of memory, and here are 10 MB: take fewer arms"):
+        wide.plan()
+
+
 def test_batches_shrink_where_a_replication_needs_much_memory():
     assert batch_size(Problem(n_arms=10**6), 1000) == 22  # lanes of 24 MB in half a gigabyte
+    assert batch_size(Problem(n_arms=2000, n_learners=500), 1000) == 22
     (cell,) = STUDY.replace(horizon=100_000, every=1).cells()
     assert SimulationJob(cell)._batch == 167  # lanes of 1.6 MB in a quarter

@@ -1,0 +1,35 @@
+"""How much memory there is. Linux promises more, and kills the process that takes it at its word."""
+
+from __future__ import annotations
+
+import mmap
+import os
+import sys
+from pathlib import Path
+
+__all__ = ["memory", "memory_left"]
+
+
+def memory() -> float:
+    """Bytes that this process may use: those of the machine, or of its container if that has fewer."""
+    limits = [float("inf")]
+    if sys.platform != "win32":
+        import resource
+
+        limits.append(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"))
+        limits += [most for most in resource.getrlimit(resource.RLIMIT_AS)[:1] if most != resource.RLIM_INFINITY]
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):  # of containers, version 2 and 1
+        try:
+            limits.append(float(Path("/sys/fs/cgroup", name).read_text().replace("max", "inf")))
+        except (OSError, ValueError):
+            continue
+    return min(limits)
+
+
+def memory_left() -> float:
+    """`memory` without what this process holds already, where the system tells that."""
+    try:
+        resident, of_files = map(int, Path("/proc/self/statm").read_text().split()[1:3])
+    except OSError:
+        return memory()
+    return memory() - (resident - of_files) * mmap.PAGESIZE
