@@ -18,7 +18,6 @@ from .options import AsJson, Batch, Changes, Device, Display, Execution, NewRun,
 if TYPE_CHECKING:
     from ..scheduler.declaration import Declaration
     from ..scheduler.settings import Settings
-    from ..simulation.experiment import Experiment
 
 __all__ = ["merge", "resume", "run", "verify"]
 
@@ -116,8 +115,6 @@ def run(
             raise BadParameter("use either --part or --until-separated, not both: a part cannot know when to stop")
         settings = replace(settings, part=_part(part))
     if dry_run:
-        if declared.horizon is None:
-            refuse_for_neural("dry-run")
         if stopping.until_separated:
             raise BadParameter("use either --dry-run or --until-separated, not both: nobody knows when that stops")
         _say_costs(declared, settings, batch, display)
@@ -134,7 +131,7 @@ def run(
     conclude(finished, display)
 
 
-def _say_costs(declared: Experiment, settings: Settings, batch: int | None, display: Display) -> None:
+def _say_costs(declared: Declaration, settings: Settings, batch: int | None, display: Display) -> None:
     """What a run would cost."""
     from ..runs.costs import predict
 
@@ -143,7 +140,7 @@ def _say_costs(declared: Experiment, settings: Settings, batch: int | None, disp
         print_json(asdict(costs))
         return
     extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
-    say(f"{extent}, {count(declared.horizon, 'round')} each")
+    say(extent if declared.horizon is None else f"{extent}, {count(declared.horizon, 'round')} each")
     say(f"core time   {duration(costs.core_seconds)}")
     say(f"wall time   {duration(costs.wall_s)} on {count(costs.workers, 'core')}")
     say(f"log         {file_size(costs.log_bytes)} in {count(costs.tasks, 'file')}")

@@ -24,6 +24,7 @@ from ..errors import BanditsError, PlayError, in_one_line
 from ..scheduler.calls import collected_warnings
 from ..scheduler.jobs import Estimate, Job, Output
 from ..scheduler.replay import Replayed, compare_rows
+from ..store.parts import encode
 from ..store.run_folder import SCHEMA, facts_of
 from .devices import computing, describe, deterministic, torch_device
 from .listeners import Listeners
@@ -113,6 +114,35 @@ class TrialJob(Job):
         start = time.perf_counter()
         small._run([(0, size)])
         return max(time.perf_counter() - start, 1e-6) * ratio / size
+
+    def rehearse(self, cold: bool) -> Estimate:
+        """Time a real batch, and weigh its log.
+
+        Args:
+            cold: This process has not run such a trial yet. If there is a second batch, that is timed, and what the
+                first one took more is for loading.
+
+        Raises:
+            PlayError: With the replications.
+        """
+        start = time.perf_counter()
+        self.prepare()
+        size, times, outputs = min(self.at_once, self.replications), [time.perf_counter()], []
+        for first in (0, size) if cold and not self.one_batch else (0,):
+            outputs.append(self._run([(first, size)]))
+            times.append(time.perf_counter())
+        seconds, kept = times[-1] - times[-2], outputs[0].tensors
+        batches = -(-self.replications // size)
+        written = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
+        return Estimate(
+            seconds=seconds / size,
+            rows=256,
+            chunk=self.at_once,
+            grain=self.at_once,
+            measured=bool(self.cell.attribute("pilot", None)),  # in the run
+            warm_up=max(0.0, times[1] - start - seconds),
+            size=(written * batches + (0 if kept is None else len(encode(kept)))) / self.replications,
+        )
 
     def run(self, first: int, count: int) -> Output:
         """Run replications ``first .. first + count - 1``, batch by batch.

@@ -15,11 +15,12 @@ from ..results.grouping import grouped
 from ..scheduler.agenda import cut, task_seconds
 from ..scheduler.apart import Apart
 from ..scheduler.backends import choose_backend
+from ..scheduler.declaration import Declaration
+from ..scheduler.gpus import slots_of
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.cell import Cell
-from ..simulation.experiment import Experiment
 from ..text.wording import file_size
 from .declarations import planned
 
@@ -28,6 +29,7 @@ __all__ = ["Costs", "check_room", "predict"]
 MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand for the others
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
 START_S = 1.0  # to load the program and its compiled code
+TORCH_S = 3.0  # more, where it is a neural run
 CELL_S = 0.007  # to plan a cell, and to write its file
 FILE_BYTES = 1800  # of a file of the log, beside its rows
 ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
@@ -59,48 +61,61 @@ class Costs:
 
 
 def predict(
-    experiment: Experiment,
+    experiment: Declaration,
     settings: Settings | None = None,
     progress: Progress | None = None,
     batch: int | None = None,
 ) -> Costs:
     """Say what `start` would cost with the same arguments. Nothing is written.
 
+    Of a neural experiment, real batches are run. Models that these need are trained and stay in the cache, so their
+    training is not part of the costs.
+
     Raises:
         UsageError: The experiment or a setting is invalid.
+        PlayError: What is measured breaks.
     """
+    from .trial_costs import measure_trials  # every run imports this file, and few need the neural part
+
     settings, progress = settings or Settings(), progress or SilentProgress()
     with Apart(settings.task_timeout, progress) as apart:
-        cells: Sequence[Any] = planned(experiment, apart).cells
-        jobs = experiment.jobs(cells, settings, batch)
-        groups = grouped(range(len(cells)), lambda i: (cells[i].agent.name, cells[i].environment.name))
-        chosen = _to_measure(groups, len(cells))
-        patience = min(1.0, PATIENCE_S / len(chosen))
-        estimates = dict[int, Estimate]()
-        for i in chosen:
-            estimates[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
-            progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
-    for group in groups.values():
-        usual = _mean([estimates[i] for i in group if i in estimates])
-        estimates |= {i: usual for i in group if i not in estimates}
+        jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
+        estimates, measured = (measure_trials if experiment.horizon is None else _measure)(jobs, apart, progress)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
     serial = choose_backend(settings, seconds) == "serial"
-    workers = 1 if serial else settings.worker_count
+    gpus = len(set(slots_of(max(job.gpus for job in jobs))))  # processes that share one take turns
+    workers = 1 if serial else min(settings.worker_count, gpus or settings.worker_count)
     tasks, longest = _tasks(work, seconds, workers)
-    warm_ups = [estimates[i].warm_up for i in chosen]  # in each process that plays the environment
-    seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(experiment.environments)))
+    warm_ups = [estimate.warm_up for estimate in measured]  # in each process that plays the environment or trial
+    seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(getattr(experiment, "environments", jobs[:1]))))
     longest += max(warm_ups)
+    start = START_S + (TORCH_S if experiment.horizon is None else 0.0)
     return Costs(
-        cells=len(cells),
-        measured=len(chosen),
+        cells=len(jobs),
+        measured=len(measured),
         replications=sum(len(share) for _, share, _ in work),
-        core_seconds=START_S + seconds,
-        wall_s=START_S + (seconds if serial else _wall(seconds, longest, workers)),
+        core_seconds=start + seconds,
+        wall_s=start + (seconds if serial else _wall(seconds, longest, workers)),
         workers=workers,
         tasks=tasks,
         log_bytes=tasks * FILE_BYTES + round(sum(len(share) * estimate.size for _, share, estimate in work)),
     )
+
+
+def _measure(jobs: Sequence[Any], apart: Apart, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
+    """Play some rounds of simulations: what each job costs, and the estimates that were measured."""
+    groups = grouped(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
+    chosen = _to_measure(groups, len(jobs))
+    patience = min(1.0, PATIENCE_S / len(chosen))
+    estimates = dict[int, Estimate]()
+    for i in chosen:
+        estimates[i] = apart(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
+        progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
+    for group in groups.values():
+        usual = _mean([estimates[i] for i in group if i in estimates])
+        estimates |= {i: usual for i in group if i not in estimates}
+    return [estimates[i] for i in range(len(jobs))], [estimates[i] for i in chosen]
 
 
 def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: int) -> tuple[int, float]:
@@ -108,7 +123,11 @@ def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: in
     tasks, longest = 0, 0.0
     for job, share, estimate in work:
         seconds = len(share) * estimate.seconds
-        for task in cut(job, share.start, len(share), estimate, task_seconds(left - seconds / 2, workers)):
+        if not estimate.measured:  # the run has only a guess, until it has timed a first batch
+            tasks, longest = tasks + 1, max(longest, len(share[: estimate.grain]) * estimate.seconds)
+            share = share[estimate.grain :]
+        target = task_seconds(left - seconds / 2, workers)
+        for task in cut(job, share.start, len(share), estimate, target) if share else ():
             tasks, longest = tasks + 1, max(longest, estimate.once + task.count * estimate.seconds)
         left -= estimate.once + seconds
     return tasks, longest

@@ -53,13 +53,22 @@ class TrainingJob(Job):
     def prepare(self) -> None:
         """Nothing: a model is trained once."""
 
-    def estimate(self) -> Estimate:
-        """A guess from the number of steps; nothing where the model is in the cache."""
+    def estimate(self, step_s: float | None = None) -> Estimate:
+        """From the number of steps and the seconds of one, or a guess; nothing where the model is in the cache."""
         training = self.cell.training
         steps = changed(training.recipe, training.settings)["steps"]
-        return Estimate(seconds=1e-3 if self._cached() else _STEP_S * steps, rows=60, measured=False)
+        return Estimate(seconds=1e-3 if self.is_cached() else (step_s or _STEP_S) * steps, rows=60, measured=False)
 
-    def _cached(self) -> bool:
+    def seconds_per_step(self) -> float:
+        """How long its training took, which is now unless the model is in the cache."""
+        from .trained import trained
+
+        training = self.cell.training
+        facts = trained(training.recipe, training.seed, torch_device(self.device), **training.settings).facts
+        return float(facts["seconds"] / facts["settings"]["steps"])
+
+    def is_cached(self) -> bool:
+        """Whether the model has been trained before."""
         from .trained import is_trained
 
         training = self.cell.training
@@ -70,7 +79,7 @@ class TrainingJob(Job):
         from .trained import trained
 
         device, training = torch_device(self.device), self.cell.training
-        cached = self._cached()
+        cached = self.is_cached()
         try:
             model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
         except BanditsError as error:

@@ -1,0 +1,70 @@
+"""What the jobs of a neural experiment cost, from real batches: a trial does not say how far it has come in one."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+
+from ..errors import BadParameter, PlayError
+from ..neural.training.training_job import TrainingJob
+from ..neural.trial_cells import properties_of
+from ..neural.trial_job import TrialJob
+from ..results.grouping import grouped
+from ..scheduler.apart import Apart
+from ..scheduler.jobs import Estimate, Job
+from ..scheduler.progress import Progress
+
+__all__ = ["measure_trials"]
+
+
+def measure_trials(jobs: Sequence[Job], apart: Apart, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
+    """Run a batch of each variant, on one of its tasks, after training the models that it needs.
+
+    Returns:
+        What each job would cost after that, and the estimates that were measured.
+
+    Raises:
+        BadParameter: That would be more than half of the run.
+        PlayError: A training or a trial fails.
+    """
+    trials = [job for job in jobs if isinstance(job, TrialJob)]
+    trainings = [job for job in jobs if isinstance(job, TrainingJob)]
+    groups = grouped(trials, _variant).values()
+    chosen = [group[i % len(group)] for i, group in enumerate(groups)]  # tasks take turns
+    if 2 * len(chosen) > (batches := sum(-(-job.replications // job.at_once) for job in trials)):
+        raise BadParameter(
+            f"a dry run needs a batch of each variant, which is {len(chosen)} of the {batches} batches of this run: "
+            "start it without --dry-run, and its progress shows the time that is left"
+        )
+    estimates = _train(trainings, {key for job in chosen for key in job.requires}, apart, progress)
+    measured, loaded = list[Estimate](), set[str]()
+    for job, group in zip(chosen, groups, strict=True):
+        try:
+            measured.append(apart(f"measuring {job.label}", job.rehearse, job.family not in loaded))
+        except PlayError as error:
+            raise PlayError(f"{job.label}: {error}") from error
+        loaded.add(job.family)
+        estimates |= {other.key: measured[-1] for other in group}
+        progress.say(f"[{len(measured)}/{len(chosen)}] measured {job.label}")
+    return [estimates[job.key] for job in jobs], measured
+
+
+def _variant(job: TrialJob) -> Hashable:
+    """Trials that differ only in their task or their network cost about the same."""
+    trial, declared = job.cell.trial, properties_of(job.cell.trial)
+    same = {*declared["task"], *declared["pooled"]}
+    return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in same})
+
+
+def _train(jobs: Sequence[TrainingJob], needed: set[str], apart: Apart, progress: Progress) -> dict[str, Estimate]:
+    """Train what is needed. Other models that the cache lacks take as long for a step as those of their recipe did."""
+    for job in reversed(jobs):  # each stands after those that it needs
+        needed = needed | set(job.requires if job.key in needed else ())
+    estimates, per_step = dict[str, Estimate](), dict[str, float]()
+    for job in sorted(jobs, key=lambda job: job.key not in needed):
+        recipe = job.cell.training.recipe
+        if job.key in needed:
+            if not apart(job.label, job.is_cached):
+                progress.say(f"{job.label}: the model is needed to measure, and stays in the cache for the run")
+            per_step[recipe] = apart(job.label, job.seconds_per_step)
+        estimates[job.key] = apart(f"measuring {job.label}", job.estimate, per_step.get(recipe))
+    return estimates
