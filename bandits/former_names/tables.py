@@ -114,6 +114,7 @@ RENAMED = {  # by the former module: names that it no longer has, and their addr
     "store.checksums": _in("store.checksums", seal="with_checksum", unseal="verified"),
     "text.comparisons": _in("text.comparisons", answer_line="claim_line"),
     "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED"),
+    "theory.simplex_batch": _in(".theory", "solve_lanes"),
 }
 
 FormerCall = dict[str, str] | str | tuple[str, int, str]

@@ -215,7 +215,7 @@ class WarmSimplex:
         if means.shape != shape or allocation.shape != shape:
             raise ValueError(f"means and allocation have shapes {means.shape} and {allocation.shape}, expected {shape}")
         status = self._status[: lanes.size]
-        worst = simplex_batch.solve_lanes(self._program, self.state, self._room, means, lanes, allocation, status)
+        worst = simplex_batch.solve_listed(self._program, self.state, self._room, means, lanes, allocation, status)
         self.solves += lanes.size
         if worst == simplex.SOLVED:
             return

@@ -19,7 +19,7 @@ from ..numerics.arrays import FloatArray, IntArray, zeros
 from ..numerics.kernels import argmax, copy_matrix, copy_vector, exp, kernel, lean_kernel, unsigned
 from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve
 
-__all__ = ["Program", "State", "new_room", "new_state", "solve_lanes"]
+__all__ = ["Program", "State", "new_room", "new_state", "solve_listed"]
 
 _CLOSE = 1e-11  # of the certificate of a basis that is kept as it is; if it fails, the lane takes the careful way
 _WIDTH = 32  # lanes of a block: enough for a few vector instructions side by side
@@ -76,7 +76,7 @@ def new_state(n_arms: int, size: int) -> State:
 
 
 def new_room(state: State) -> tuple[State, Block]:
-    """What `solve_lanes` needs besides: a state for `sort_tableaus` to write to, and a block."""
+    """What `solve_listed` needs besides: a state for `sort_tableaus` to write to, and a block."""
     _, k, width = state.basic.shape
     return new_state(k, len(state.age) if k <= _MOST_ARMS else 0), Block(
         mean=zeros((k, width)),
@@ -291,7 +291,7 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
 
 
 @kernel
-def solve_lanes(
+def solve_listed(
     program: Program,
     state: State,
     room: tuple[State, Block],

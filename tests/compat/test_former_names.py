@@ -140,3 +140,14 @@ def test_an_attribute_is_read_and_written_by_its_former_name():
     rows = Rows.__new__(Rows)
     rows.sealed = True
     assert vars(rows) == {"checksummed": True}
+
+
+def test_lanes_are_solved_without_room():
+    """Each of two arms shows only itself: the worse one needs 2 / gap^2 plays."""
+    from bandits.theory.information_lp import WarmSimplex
+    from bandits.theory.simplex_batch import solve_lanes
+
+    solver, plays = WarmSimplex(np.eye(2), 2), np.zeros((2, 2))
+    means, status = np.array([[1.0, 0.0], [0.5, 1.0]]), np.zeros(2, dtype=np.int64)
+    assert solve_lanes(solver._program, solver.state, means, np.arange(2), plays, status) == 0
+    assert (plays[1, 0], plays[0, 1]) == pytest.approx((8.0, 2.0))

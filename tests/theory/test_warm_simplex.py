@@ -150,14 +150,14 @@ def test_the_batch_checks_shapes_and_kind():
 
 @pytest.mark.parametrize("kind", ["lp", "graves_lai"])
 def test_a_lane_that_fails_is_rescued_by_highs_and_counted(monkeypatch, kind):
-    real = simplex_batch.solve_lanes
+    real = simplex_batch.solve_listed
 
     def failing(program, state, room, means, lanes, allocation, status):
         real(program, state, room, means, lanes, allocation, status)
         allocation[:, lanes[1]] = -1.0
         status[1] = simplex.FAILED
 
-    monkeypatch.setattr(simplex_batch, "solve_lanes", failing)
+    monkeypatch.setattr(simplex_batch, "solve_listed", failing)
     sigma, means, _, _, allocation, _ = WORKED["E11" if kind == "lp" else "E11 exact"]
     warm, c = WarmSimplex(precisions(np.array(sigma)), 3, kind=kind), np.zeros((3, 3))
     warm.solve(np.tile(np.array(means)[:, None], 3), np.arange(3), c)
