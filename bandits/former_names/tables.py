@@ -35,7 +35,7 @@ _PIPELINES = {
     "stable_diffusion_3": "StableDiffusion3",
     "stable_diffusion_xl": "StableDiffusionXL",
 }
-RENAMED = {  # by the former module: names that it no longer has, and their addresses
+RENAMED = {  # by the former module: names that live elsewhere, and their addresses
     "ab_tests.methods": _in("ab_tests.methods", Outcome="Performance"),
     "cli.ab_test": _in("ab_tests.planning", describe_methods="forecast_of") | _in(".studies", "print_methods"),
     "cli.bench": _in("bench.workloads", "WORKLOADS") | _in(".studies", "Workload"),

@@ -30,7 +30,7 @@ def seed_everything(seed: int) -> None:
 def states(device: torch.device) -> tuple[list[Tensor], str]:
     """What the next random numbers depend on: torch's generators, the CPU's first, and NumPy's and Python's as text."""
     gpus = torch.cuda.get_rng_state_all() if device.type == "cuda" else []
-    name, key, *rest = np.random.get_state()  # noqa: NPY002
+    name, key, *rest = np.random.get_state()  # noqa: NPY002 - trials may draw from it
     return [torch.get_rng_state(), *gpus], json.dumps([random.getstate(), [name, np.asarray(key).tolist(), *rest]])
 
 
@@ -43,7 +43,7 @@ def put_back(generators: Sequence[Tensor], text: str | None) -> None:
     if text is not None:
         (version, words, following), numpys = json.loads(text)
         random.setstate((version, tuple(words), following))
-        np.random.set_state(tuple(numpys))  # noqa: NPY002
+        np.random.set_state(tuple(numpys))  # noqa: NPY002 - trials may draw from it
 
 
 @contextmanager
@@ -54,7 +54,7 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
         device: Where inside draws.
         seed: What to seed all generators with first, if anything.
     """
-    of_python, of_numpy = random.getstate(), np.random.get_state()  # noqa: NPY002
+    of_python, of_numpy = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
     with torch.random.fork_rng(devices=[device] if device.type == "cuda" else []):
         try:
             if seed is not None:
@@ -62,4 +62,4 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
             yield
         finally:
             random.setstate(of_python)
-            np.random.set_state(of_numpy)  # noqa: NPY002
+            np.random.set_state(of_numpy)  # noqa: NPY002 - trials may draw from it
