@@ -162,7 +162,7 @@ def location_in(file: str, line: int, function: str) -> str:
 
 
 _PREAMBLE = "Failed in nopython mode pipeline (step: nopython frontend)\n"
-_ENGINE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b)")
+_ENGINE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b|neural\.methods\b)")
 
 
 def _is_from_numba(error: BaseException) -> bool:

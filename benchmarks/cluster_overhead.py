@@ -19,7 +19,7 @@ import psutil
 
 from bandits import Experiment, agent, environment
 from bandits.runs import start, verify
-from bandits.scheduler import Settings, agenda
+from bandits.scheduler import Settings, task_queue
 from bandits.scheduler.progress import SilentProgress
 
 sys.path.insert(0, str(Path(__file__).parents[1] / "tests"))
@@ -66,7 +66,7 @@ class Stopwatch(SilentProgress):
 
 if __name__ == "__main__":
     os.environ.update(QUIET)
-    agenda.TASK_SECONDS = 1.0
+    task_queue.TASK_SECONDS = 1.0
     with tempfile.TemporaryDirectory() as folder:
         with Nodes() as nodes:
             for _ in range(NODES - 1):

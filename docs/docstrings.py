@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from bandits.former_names import RENAMED
+from bandits._compat import RENAMED
 
 __all__ = ["anchor", "described", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
 

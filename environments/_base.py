@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
+from bandits.io.tables.files import with_digest
 from bandits.protocol import Bound, FloatArray
-from bandits.tables.files import with_digest
 
 __all__ = ["BaseEnvironment", "FromTable"]
 

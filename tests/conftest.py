@@ -21,7 +21,7 @@ import snippets
 
 from bandits import registry
 from bandits.cli import main
-from bandits.plugins import files as plugins
+from bandits.io.plugins import files as plugins
 from bandits.runs import provenance, run
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often

@@ -1,4 +1,4 @@
-"""A disk that fails, or loses its power, at the n-th operation: what `bandits.store.disk` does is counted.
+"""A disk that fails, or loses its power, at the n-th operation: what `bandits.io.store.disk` does is counted.
 
 Of a power loss survives what was flushed: the data of files as of their last ``fsync``, and the names in a folder as of
 the folder's. A disk may also have written names that it was not asked to flush; `FaultyDisk.survivors` has both ends.

@@ -32,7 +32,7 @@ import yaml
 
 from bandits import registry
 from bandits.cli import main
-from bandits.plugins import files as plugins
+from bandits.io.plugins import files as plugins
 
 ROOT = Path(__file__).parents[1]
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]

@@ -35,14 +35,18 @@ def imports(module: str) -> set[str]:
     return (found & FILES.keys()) - {module}
 
 
+@cache
 def rooms() -> list[str]:
-    """Names in the picture, from the bottom up."""
-    page = (ROOT / "docs/architecture.md").read_text()
-    return re.findall(r"^    (\w+)", page, flags=re.MULTILINE)[::-1]
+    """Names in the picture, from the bottom up; an indented one belongs to the name above it."""
+    page, names = (ROOT / "docs/architecture.md").read_text(), []
+    for indented, name in re.findall(r"^    (  )?(\w+)", page, flags=re.MULTILINE):
+        names.append(f"{names[-1].partition('.')[0]}.{name}" if indented else name)
+    return names[::-1]
 
 
 def room(module: str) -> str:
-    return module.split(".")[1]
+    top, *below = module.split(".")[1:3]
+    return f"{top}.{below[0]}" if below and any(name.startswith(f"{top}.") for name in rooms()) else top
 
 
 def test_imports_point_down():

@@ -12,7 +12,7 @@ from typing import Any
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.foreign_optimiser import OptimiserAgent
+from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 from .._checks import check_positive
 from ._packages import needed

@@ -6,12 +6,12 @@ import ast
 from collections.abc import Sequence
 from typing import Any
 
+from .._text.labels import names_in
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import entries, find
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, plain
-from ..text.labels import names_in
 
 __all__ = ["choose_agents", "choose_trials", "read_agents"]
 

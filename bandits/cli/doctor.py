@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from importlib import import_module, metadata
 from typing import Any
 
+from .._text.tables import print_table
 from ..scheduler.settings import Settings
-from ..text.tables import print_table
 
 __all__ = ["check", "examine", "package", "print_checks"]
 

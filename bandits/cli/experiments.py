@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from ..errors import BadParameter, UsageError
+from ..io.plugins import load_plugin
 from ..neural.experiment import NeuralExperiment
-from ..plugins import load_plugin
 from ..registry import lookup, registered
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment

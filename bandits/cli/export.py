@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from .._text.numbers import number
+from .._text.wording import visible
+from ..analysis.results import pairs, summaries
+from ..analysis.results.trials import summaries as trial_summaries
+from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
-from ..results import pairs, summaries
-from ..results.trials import summaries as trial_summaries
-from ..statistics.comparison import LARGER_IS_BETTER
-from ..text.numbers import number
-from ..text.wording import visible
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from ..results.log import Log
-    from ..results.trial_log import NeuralLog
+    from ..analysis.results.log import Log
+    from ..analysis.results.trial_log import NeuralLog
 
 __all__ = ["FORMATS", "NEURAL_TABLES", "TABLES", "as_csv", "as_latex", "latex_text", "write_table"]
 

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated, get_args
 
 from typer import Argument, Exit, Option
 
+from .._text.labels import names_in
+from .._text.tables import print_table
+from .._text.terminal import print_json, say
 from ..errors import BadParameter
-from ..text.labels import names_in
-from ..text.tables import print_table
-from ..text.terminal import print_json, say
 from .options import AsJson, Device, Plugins
 
 if TYPE_CHECKING:
@@ -100,7 +100,7 @@ def bench(
         if only or many_arms or horizon is not None:
             wrong = "--only" if only else "--many-arms" if many_arms else "--horizon"
             raise BadParameter(f"{wrong} does not work with --neural")
-        from ..bench.neural import measure_neural, print_neural_bench
+        from .benchmark.neural import measure_neural, print_neural_bench
 
         speeds = measure_neural(device=device, replications=replications, repeats=repeats)
         print_json(speeds) if as_json else print_neural_bench(speeds)
@@ -111,12 +111,12 @@ def bench(
         if only or replications or horizon:
             wrong = "--only" if only else "--replications" if replications else "--horizon"
             raise BadParameter(f"{wrong} does not work with --many-arms")
-        from ..bench.arms import measure_arms, print_arms_bench
+        from .benchmark.arms import measure_arms, print_arms_bench
 
         grown = measure_arms(names_in(agents), repeats=repeats)
         print_json(grown) if as_json else print_arms_bench(grown)
         return
-    from ..bench.rounds import measure, print_bench
+    from .benchmark.rounds import measure, print_bench
 
     rows = measure(only, replications=replications or 1000, horizon=horizon or 10_000, repeats=repeats)
     print_json(rows) if as_json else print_bench(rows)

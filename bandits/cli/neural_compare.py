@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..results.trials.claims import in_one_sentence, outcomes_of
-from ..statistics.comparison import Comparison, reference_of
-from ..text.numbers import with_error
-from ..text.terminal import say
-from ..text.wording import count
+from .._text.numbers import with_error
+from .._text.terminal import say
+from .._text.wording import count
+from ..analysis.results.trials.claims import in_one_sentence, outcomes_of
+from ..analysis.statistics.comparison import Comparison, reference_of
 
 if TYPE_CHECKING:
-    from ..results.trial_log import NeuralLog
+    from ..analysis.results.trial_log import NeuralLog
 
 __all__ = ["print_claim", "print_separated"]
 

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 from typing import Any
 
+from .._text.installing import install_command
 from ..neural.devices import gpu_count, has_torch
-from ..text.installing import install_command
 from .doctor import check, package
 
 __all__ = ["neural_checks", "room"]
@@ -75,7 +75,7 @@ def _memory() -> dict[str, Any]:
 
 
 def _weights() -> dict[str, Any]:
-    from ..store.cache import cache_folder
+    from ..io.store.cache import cache_folder
 
     lengths = [
         path.stat().st_size

@@ -54,7 +54,7 @@ def file(text: str) -> Path:
 
 def _load_plugins(files: list[Path]) -> list[Path]:
     for plugin in files:
-        from ..plugins import load_plugin
+        from ..io.plugins import load_plugin
 
         load_plugin(plugin)
     return files

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from typer import Argument, Option
 
+from .._text.labels import names_in
+from .._text.terminal import hand_over, print_json, remark, say
 from ..errors import BadParameter, NotLogged
-from ..text.labels import names_in
-from ..text.terminal import hand_over, print_json, remark, say
 from .options import AsJson, RunPath, file, path
 
 if TYPE_CHECKING:
-    from ..results.log import Log
-    from ..results.trial_log import NeuralLog
+    from ..analysis.results.log import Log
+    from ..analysis.results.trial_log import NeuralLog
 
 __all__ = ["compare", "export", "plot", "report", "show", "watch"]
 
@@ -42,7 +42,7 @@ class Selection:
 
     def load(self, runs: list[str]) -> Any:
         """The whole log of one run, or of several as one."""
-        from ..results.log import load
+        from ..analysis.results.log import load
 
         return load(runs, skip_damaged=self.skip_damaged)
 
@@ -53,7 +53,7 @@ class Selection:
 
     def of(self, log: Log | NeuralLog) -> Any:
         """That part of a log."""
-        from ..results.log import Log
+        from ..analysis.results.log import Log
 
         if isinstance(log, Log):
             return log.select(self.names(log), self.environment or None)
@@ -95,8 +95,8 @@ def show(
 
     Example: bandits show results/quickstart-20260101T000000Z
     """
-    from ..results.log import Log
-    from ..results.summaries import summary_rows
+    from ..analysis.results.log import Log
+    from ..analysis.results.summaries import summary_rows
     from .tables import print_judged, print_pivot, print_summary
 
     opened = selection.of(selection.load(runs))
@@ -162,9 +162,9 @@ def compare(
 
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """
-    from ..results.identification import answering
-    from ..results.log import Log
-    from ..results.pairs import MANY_PAIRS
+    from ..analysis.results.identification import answering
+    from ..analysis.results.log import Log
+    from ..analysis.results.pairs import MANY_PAIRS
     from .neural_compare import print_claim, print_separated
     from .tables import print_comparisons, print_verdicts
 
@@ -278,8 +278,8 @@ def plot(
 
     Example: bandits plot results/quickstart-20260101T000000Z --kind regret --kind difference --out figures/
     """
-    from ..plots.files import save_kinds, save_overview
-    from ..results.log import load_regret
+    from ..analysis.plots.files import save_kinds, save_overview
+    from ..analysis.results.log import load_regret
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
@@ -310,8 +310,8 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False) -> None:
 
     Example: bandits report results/quickstart-20260101T000000Z
     """
-    from ..report.write import write_report_of
-    from ..results.log import load
+    from ..analysis.report.write import write_report_of
+    from ..analysis.results.log import load
 
     opened = load(runs, skip_damaged=skip_damaged)
     written = write_report_of(opened, " ".join(runs))

@@ -10,11 +10,11 @@ from typing import Any
 
 import typer
 
+from .._text.terminal import print_json, remark, say
 from ..errors import NotLogged
+from ..io.store.run_folder import RunFolder
 from ..runs import Run
 from ..simulation.cell import LeftOut, left_out_lines
-from ..store.run_folder import RunFolder
-from ..text.terminal import print_json, remark, say
 from .options import Display
 
 __all__ = ["conclude", "say_left_out"]
@@ -40,7 +40,7 @@ def conclude(finished: Run, display: Display, remedy: str | None = None, more: M
     if finished.interrupted:
         remark(f"interrupted; finished parts are kept. Continue with: {remedy}")
     if display.report and not finished.interrupted:
-        from ..report import write_report
+        from ..analysis.report import write_report
 
         written = write_report(finished.place)
         if not display.as_json:
@@ -48,7 +48,7 @@ def conclude(finished: Run, display: Display, remedy: str | None = None, more: M
     if display.as_json:
         print_json(_facts(finished) | dict(more or {}))
     elif not finished.interrupted:
-        from ..results.log import Log, load
+        from ..analysis.results.log import Log, load
         from .neural_compare import print_claim
         from .tables import print_summary, print_verdicts
 

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Exit, Option
 
+from .._text.terminal import print_json, remark, say
+from .._text.wording import count, duration, file_size
 from ..errors import BadParameter
-from ..text.terminal import print_json, remark, say
-from ..text.wording import count, duration, file_size
 from .options import AsJson, Batch, Changes, Device, Display, Execution, NewRun, Plugins, RunPath, path
 
 if TYPE_CHECKING:

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from typer import Argument, Option
 
+from .._text.numbers import for_json
+from .._text.tables import Parts, print_parts
+from .._text.terminal import hand_over, remark, say
+from .._text.wording import count
 from ..errors import BadParameter, RunFolderError
-from ..text.numbers import for_json
-from ..text.tables import Parts, print_parts
-from ..text.terminal import hand_over, remark, say
-from ..text.wording import count
 from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
 from .typed_numbers import read_means, read_rates, read_sigma, share
 
 if TYPE_CHECKING:
-    from ..results.log import Log
+    from ..analysis.results.log import Log
     from ..simulation.experiment import Experiment
     from ..simulation.specs import Spec
 
@@ -60,7 +60,7 @@ class Playing:
 
     def play(self, experiment: Experiment) -> tuple[str, Log]:
         """The path of the run, and its log. If something fails, the command ends as `bandits run` does."""
-        from ..results.log import load_regret
+        from ..analysis.results.log import load_regret
         from ..runs import start
         from .run_end import conclude, say_left_out
 
@@ -135,7 +135,7 @@ def abtest(
     Example: bandits abtest results.csv
     """
     if data is not None:
-        from ..ab_tests.judge import abtest as judge
+        from ..applications.ab_testing.judge import abtest as judge
 
         if rates is not None or daily_visitors is not None or delay_days or weekend != 1:
             raise BadParameter(
@@ -148,8 +148,8 @@ def abtest(
         raise BadParameter(
             "name a file with the results of a test, or plan one with --rates, --daily-visitors and --days"
         )
-    from ..ab_tests.planning import forecast_of, forecast_parts
-    from ..ab_tests.traffic import Plan
+    from ..applications.ab_testing.planning import forecast_of, forecast_parts
+    from ..applications.ab_testing.traffic import Plan
 
     plan = Plan(read_rates(rates), daily_visitors, days, delay_days, weekend, alpha)
     if not as_json:
@@ -172,7 +172,7 @@ def choose(
 
     Example: bandits choose --arms 10 --rates 1%,5% --visitors 20000
     """
-    from ..choosing import Situation, ranking_parts
+    from ..applications.algorithm_selection import Situation, ranking_parts
 
     situation = Situation(arms, read_rates(rates), visitors, mean_delay, batch_every)
     run, log = playing.play(situation.experiment(playing.specs(), replications, playing.seed))
@@ -217,7 +217,7 @@ def clicks(
 
     Example: bandits clicks clicks.csv --action article --reward click --propensity p
     """
-    from ..click_logs.study import ClickStudy
+    from ..applications.offline_evaluation.study import ClickStudy
 
     study = ClickStudy(
         data,
@@ -259,7 +259,7 @@ def bound(
 
     Example: bandits bound --means 0.9,0.7,0.5 --sigma "1,1,inf;inf,1,1;inf,inf,1" --horizon 100000
     """
-    from ..lower_bounds import InstanceBound
+    from ..theory.instance_bound import InstanceBound
 
     arms = read_means(means)
     result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
@@ -286,7 +286,7 @@ def failures(
 
     Example: bandits failures answers.csv --guess guess --label truth
     """
-    from ..labelling.failures import failures as study
+    from ..applications.active_learning.failures import failures as study
 
     names = _columns(features)
     result = study(data, label=label, guess=guess, right=right, features=names, next=next_, decimal=decimal)
@@ -313,7 +313,7 @@ def predict(
 
     Example: bandits predict settings.csv --label strength --count 50 --out predicted.csv
     """
-    from ..labelling.predict import predict as study
+    from ..applications.active_learning.predict import predict as study
 
     result = study(data, label=label, count=count, degree=degree, features=_columns(features), decimal=decimal)
     if out is not None and result.predicted is not None:

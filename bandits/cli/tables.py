@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
 
-from ..results.log import Log
-from ..results.tables import pivot_tables, tables_and_notes
-from ..results.trials.summaries import ranked
-from ..statistics.comparison import LARGER_IS_BETTER, Comparison
-from ..text.comparisons import sequential_note
-from ..text.labels import tell_apart, wrapped
-from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
-from ..text.tables import print_parts, print_table
-from ..text.terminal import say
-from ..text.wording import count, one_line
+from .._text.comparisons import sequential_note
+from .._text.labels import tell_apart, wrapped
+from .._text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
+from .._text.tables import print_parts, print_table
+from .._text.terminal import say
+from .._text.wording import count, one_line
+from ..analysis.results.log import Log
+from ..analysis.results.tables import pivot_tables, tables_and_notes
+from ..analysis.results.trials.summaries import ranked
+from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from ..results.trial_log import NeuralLog
+    from ..analysis.results.trial_log import NeuralLog
     from ..runs import Finding
 
 WIDTH = 110  # letters in a line of a table of trials

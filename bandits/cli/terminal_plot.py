@@ -7,8 +7,8 @@ from collections.abc import Mapping
 import numpy as np
 from rich.text import Text
 
+from .._text.numbers import number
 from ..numerics.arrays import FloatArray, IntArray
-from ..text.numbers import number
 
 __all__ = ["COLOURS", "plot"]
 

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from typer import Argument, Option
 
+from .._text.terminal import print_json, remark, say
 from ..errors import BadParameter, BanditsError, did_you_mean
-from ..text.terminal import print_json, remark, say
 from .options import Batch, Changes, Display, Execution, NewRun, Plugins, TrialChanges, path
 
 if TYPE_CHECKING:
-    from ..searching.search import SearchResult, Try
+    from ..applications.tuning.search import SearchResult, Try
     from ..simulation.specs import Spec
 
 __all__ = ["tune"]
@@ -62,8 +62,8 @@ def tune(
     if "{" in target or ".py:" in target:  # a command, or a function in a file
         _search(target, metric, goal, budget, _agent(by or "tpe"), changes, execution.workers or 1, out, display)
         return
+    from ..applications.tuning.trials import tune as tune_trials
     from ..neural.experiment import NeuralExperiment
-    from ..runs.tuning import tune as tune_trials
     from .experiments import find_experiment, with_changes
     from .run_end import conclude
 
@@ -106,8 +106,8 @@ def _search(
     display: Display,
 ) -> None:
     """Search the settings of a command or a function, and print what came out."""
-    from ..searching.command import Command
-    from ..searching.search import goal_of, search
+    from ..applications.tuning.command import Command
+    from ..applications.tuning.search import goal_of, search
 
     function = Command(target, metric) if "{" in target else _function(target)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
@@ -138,7 +138,7 @@ def _search(
 
 def _function(target: str) -> Any:
     """The function that ``train.py:loss`` names."""
-    from ..plugins import load_plugin
+    from ..io.plugins import load_plugin
 
     file, _, name = target.rpartition(":")
     module = load_plugin(file)

@@ -98,7 +98,7 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
 
 def _read_rows(option: str, text: str) -> list[list[float | None]]:
     """Rows from a file, None for an empty cell, or from the text itself: numbers are never taken for a file's name."""
-    from ..tables.number_files import ENDINGS, read_numbers
+    from ..io.tables.number_files import ENDINGS, read_numbers
 
     try:
         if not text.lower().endswith(ENDINGS) and "/" not in text:

@@ -8,7 +8,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from ..results.trials.variants import LISTS
+from ..analysis.results.trials.variants import LISTS
 from .trial_cells import TrainingCell, TrialCell, properties_of
 
 __all__ = ["describe"]

@@ -1,6 +1,6 @@
 """Checkpoints inside a trial: if its process is killed, a batch goes on from the last one.
 
-They lie in the folder of caches, `bandits.store.cache.cache_folder`, until their batch is finished. A batch
+They lie in the folder of caches, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
 finds only what the same trial, with the same code, left on the same kind of device with the same torch.
 """
 
@@ -18,10 +18,10 @@ from typing import Any
 import torch
 
 from ..errors import BadParameter, in_one_line
-from ..plugins.files import plugins
-from ..plugins.user_code import user_code
+from ..io.plugins.files import plugins
+from ..io.plugins.user_code import user_code
+from ..io.store.cache import cache_folder, write_whole
 from ..registry import lookup
-from ..store.cache import cache_folder, write_whole
 from .devices import describe
 from .randomness import put_back, states
 from .trial_cells import TrialCell

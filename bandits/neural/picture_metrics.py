@@ -20,15 +20,15 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ..analysis.statistics.intervals import mean_interval
 from ..errors import NotLogged, UsageError
 from ..numerics.arrays import FloatArray
-from ..statistics.intervals import mean_interval
 from .devices import need_torch
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from ..results.trial_log import NeuralLog
+    from ..analysis.results.trial_log import NeuralLog
 
 __all__ = ["judge_pictures", "kid_parts"]
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, ClassVar
 
+from ..analysis.results.trials.variants import LISTS
 from ..errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ..protocol import method
 from ..registry import lookup
-from ..results.trials.variants import LISTS
 from ..simulation.specs import Spec, key_of, written
 from . import NOISE_VERSION, checks
 from .training.declared import changed

@@ -21,11 +21,11 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import BanditsError, PlayError, in_one_line
+from ..io.store.parts import encode
+from ..io.store.run_folder import SCHEMA, facts_of
 from ..scheduler.calls import collected_warnings
 from ..scheduler.jobs import Estimate, Job, Output
 from ..scheduler.replay import Replayed, compare_rows
-from ..store.parts import encode
-from ..store.run_folder import SCHEMA, facts_of
 from .devices import computing, describe, deterministic, torch_device
 from .listeners import Listeners
 from .trial_cells import TrialCell

@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from ..errors import PlayError, RunFolderError
-from ..scheduler.apart import Apart
+from ..io.store.run_folder import Part, RunFolder, missing_ranges
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
 from ..scheduler.run_jobs import Failure
 from ..simulation.specs import Spec
-from ..store.run_folder import Part, RunFolder, missing_ranges
 from ..version import __version__
 from .declarations import Planned, begun_by
 from .provenance import plays_on

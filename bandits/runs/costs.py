@@ -10,18 +10,18 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
+from .._text.wording import file_size
+from ..analysis.results.grouping import grouped
 from ..errors import UsageError
-from ..results.grouping import grouped
-from ..scheduler.agenda import cut, task_seconds
-from ..scheduler.apart import Apart
 from ..scheduler.backends import choose_backend
 from ..scheduler.declaration import Declaration
 from ..scheduler.gpus import slots_of
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
+from ..scheduler.task_queue import cut, task_seconds
 from ..simulation.cell import Cell
-from ..text.wording import file_size
 from .declarations import planned
 
 __all__ = ["Costs", "check_room", "predict"]

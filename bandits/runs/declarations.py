@@ -11,13 +11,13 @@ from typing import Any
 import pyarrow as pa
 
 from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one_line
-from ..plugins.trust import load_plugins_of
-from ..scheduler.apart import Apart
+from ..io.plugins.trust import load_plugins_of
+from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
 from ..simulation.specs import Spec, SpecKind
-from ..store.run_folder import RunFolder
 from ..version import __version__
 
 __all__ = ["Planned", "begun_by", "planned", "read_declaration", "reopen"]

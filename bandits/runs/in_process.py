@@ -7,8 +7,8 @@ from collections.abc import Iterable, Sequence
 
 import pyarrow as pa
 
+from ..analysis.results.log import Log
 from ..errors import BadParameter
-from ..results.log import Log
 from ..simulation.cell import left_out_lines
 from ..simulation.experiment import Experiment
 from ..simulation.job import SimulationJob

@@ -1,8 +1,8 @@
 """One run out of runs that were played apart: on other machines, or by the jobs of an array.
 
 Runs of one seed join without a change: a replication is a function of the seed and its number. Runs of several seeds
-are pooled as when they are read together (`bandits.results.several_runs`), in cells with keys of their own. No single
-seed gives these numbers, so a pooled run can be read, but not resumed or verified.
+are pooled as when they are read together (`bandits.analysis.results.several_runs`), in cells with keys of their own. No
+single seed gives these numbers, so a pooled run can be read, but not resumed or verified.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from ..analysis.results.cells import CellFacts, read_facts
+from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, union
 from ..errors import RunFolderError
-from ..results.cells import CellFacts, read_facts
-from ..results.several_runs import facts_together, joined, plugin_hashes, union
+from ..io.store.parts import encode, identity, missing_ranges, without_overlaps
+from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import key_of
-from ..store.parts import encode, identity, missing_ranges, without_overlaps
-from ..store.run_folder import RunFolder
 
 __all__ = ["Merged", "merge"]
 

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 
-from ..text.html import html
-from ..text.wording import one_line
+from .._text.html import html
+from .._text.wording import one_line
 
 __all__ = ["progress_line"]
 

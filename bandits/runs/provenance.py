@@ -20,10 +20,10 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
-from ..plugins import plugins
-from ..plugins.sources import engine_digest
-from ..plugins.trust import signature
-from ..plugins.user_code import definitions
+from ..io.plugins import plugins
+from ..io.plugins.sources import engine_digest
+from ..io.plugins.trust import signature
+from ..io.plugins.user_code import definitions
 from ..version import __version__
 
 __all__ = ["code_states", "commit", "machine", "plays_on", "plugin_facts", "versions"]
@@ -70,7 +70,7 @@ def versions() -> Mapping[str, str]:
     """Versions of the package, of Python, of the libraries that numbers may depend on, and of installed plug-ins."""
     names = ["numpy", "scipy", "numba", "pyarrow", "pandas", *(["ray"] if find_spec("ray") else [])]
     own = {"bandits": __version__, "python": platform.python_version()}
-    installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
+    installed = [point.dist for point in metadata.entry_points(group="bandits.io.plugins") if point.dist is not None]
     return own | {name: metadata.version(name) for name in names} | {dist.name: dist.version for dist in installed}
 
 

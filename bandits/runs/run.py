@@ -15,8 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import BanditsError, RunFolderError, StoreError
-from ..scheduler.apart import Apart
+from ..io.store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_of_failures
 from ..scheduler.declaration import Declaration
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import AnyCell
 from ..scheduler.processes import held_back, stop_workers_here, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
@@ -24,7 +25,6 @@ from ..scheduler.run_jobs import Failure, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
-from ..store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_of_failures
 from ..version import __version__
 from .continuity import changed, continued, lacking
 from .costs import check_room

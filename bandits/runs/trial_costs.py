@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
+from ..analysis.results.grouping import grouped
 from ..errors import BadParameter, PlayError
 from ..neural.training.training_job import TrainingJob
 from ..neural.trial_cells import properties_of
 from ..neural.trial_job import TrialJob
-from ..results.grouping import grouped
-from ..scheduler.apart import Apart
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress
 

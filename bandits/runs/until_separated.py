@@ -1,7 +1,7 @@
 """Run until the agents are separated: compare after R, 2R, 4R, ... replications, and stop when every pair is settled.
 
 The family is every pair of agents on every environment of the run: the chance of any wrong claim about the whole run is
-at most alpha. `bandits.statistics.sequential` has the test and its proof; run.json records the looks, so the
+at most alpha. `bandits.analysis.statistics.sequential` has the test and its proof; run.json records the looks, so the
 verdicts can be read off the log again and a run that was stopped goes on with its next look. Replications are those
 that a run of fixed size would have had, to the bit.
 """
@@ -16,19 +16,19 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from .._text.wording import count
+from ..analysis.results.cells import CellFacts
+from ..analysis.results.log import load_regret
+from ..analysis.results.pairs import pair_differences
+from ..analysis.statistics.intervals import check_level
+from ..analysis.statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
 from ..errors import BadParameter, RunFolderError
+from ..io.store.run_folder import RunFolder
 from ..protocol import Traits
 from ..registry import lookup
-from ..results.cells import CellFacts
-from ..results.log import load_regret
-from ..results.pairs import pair_differences
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
-from ..statistics.intervals import check_level
-from ..statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
-from ..store.run_folder import RunFolder
-from ..text.wording import count
 from .declarations import reopen
 from .run import Run, resume, start
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import numpy as np
 
+from ..analysis.results.cells import contradictions
 from ..errors import PlayError, RunFolderError
-from ..results.cells import contradictions
-from ..scheduler.apart import Apart
+from ..io.store.run_folder import Part, RunFolder
+from ..scheduler.isolated_call import Apart
 from ..scheduler.jobs import Job, Replayed
 from ..scheduler.settings import Settings
-from ..store.run_folder import Part, RunFolder
 from ..version import __version__
 from .continuity import continued
 from .declarations import begun_by, planned, reopen

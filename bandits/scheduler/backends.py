@@ -11,13 +11,13 @@ from contextlib import closing, nullcontext
 from dataclasses import replace
 from multiprocessing.connection import wait
 
-from ..plugins.user_code import UserCode, user_code
-from ..text.wording import duration
-from .agenda import Agenda
+from .._text.wording import duration
+from ..io.plugins.user_code import UserCode, user_code
 from .gpus import slots_of
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
 from .settings import Settings
+from .task_queue import Agenda
 from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from ..errors import PlayError, in_one_line
-from ..plugins.user_code import UserCode
+from ..io.plugins.user_code import UserCode
 
 __all__ = ["Call", "Returned", "collected_warnings"]
 

@@ -26,7 +26,7 @@ from typing import Any
 
 from .. import __path__ as _homes
 from ..errors import BackendLost, UsageError
-from ..plugins.user_code import NOTHING, UserCode
+from ..io.plugins.user_code import NOTHING, UserCode
 from ..version import __version__
 from .processes import start_process
 from .ray_address import NoRayHere, auto_address, need_ray, use_token, why_unreachable

@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-from ..store.parts import flat
+from ..io.store.parts import flat
 from .jobs import Replayed
 
 __all__ = ["Replayed", "compare_rows"]

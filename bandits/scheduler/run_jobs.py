@@ -13,14 +13,14 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 
 from ..errors import BackendLost
-from ..plugins.user_code import user_code
-from ..store.run_folder import RunFolder, missing_ranges
-from .agenda import Agenda
+from ..io.plugins.user_code import user_code
+from ..io.store.run_folder import RunFolder, missing_ranges
 from .backends import run_tasks
 from .jobs import Job
 from .processes import prepare_processes
 from .progress import Progress
 from .settings import Settings
+from .task_queue import Agenda
 from .tasks import Result
 
 __all__ = ["Failure", "Outcome", "run_jobs", "total_timing"]

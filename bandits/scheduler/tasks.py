@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ..errors import BanditsError, in_one_line
-from ..plugins.user_code import NOTHING, UserCode
-from ..store.parts import encode, identity
+from ..io.plugins.user_code import NOTHING, UserCode
+from ..io.store.parts import encode, identity
 from .jobs import Estimate, Job, Output
 
 __all__ = ["Result", "Task"]

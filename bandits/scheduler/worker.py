@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import is_library, location_in
-from ..plugins.files import remove_copies
-from ..plugins.user_code import NOTHING, UserCode
+from ..io.plugins.files import remove_copies
+from ..io.plugins.user_code import NOTHING, UserCode
 from .calls import Call
 from .processes import PRELOADED, start_process
 from .tasks import Task

@@ -14,7 +14,7 @@ from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.kernels import count_pulls, inline
 from ..protocol import Agent, Environment, RoundKernels, method
 from .record import Record, add_round
-from .referee import Referee, first_invalid
+from .validation import Referee, first_invalid
 
 __all__ = ["CompiledLoop", "is_worth_compiling"]
 

@@ -6,10 +6,10 @@ from typing import Any
 
 import numpy as np
 
+from .._text.wording import file_size
 from ..errors import BadParameter
 from ..numerics.memory import memory
 from ..protocol import Agent, Environment
-from ..text.wording import file_size
 from .state import leaves
 
 __all__ = ["check_memory"]

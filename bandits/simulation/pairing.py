@@ -12,11 +12,11 @@ from typing import Any
 from ..errors import BadParameter, UnsupportedProblem
 from ..protocol import Abilities, Problem, Traits, method
 from ..registry import entries, lookup
-from .arrivals import Arrivals
-from .late import Late
-from .places import Places
-from .shuffled import Shuffled, why_not_shuffled
+from .delays.agent import Late
+from .delays.schedule import Arrivals
 from .specs import Spec
+from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
+from .wrappers.slate import Places
 
 __all__ = ["build_for", "build_player", "problem_for"]
 

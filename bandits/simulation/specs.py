@@ -25,11 +25,11 @@ from typing import Any, Literal
 
 import numpy as np
 
+from .._text.wording import shortened
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
 from ..protocol import method
 from ..registry import find, lookup
-from ..text.wording import shortened
-from .arrivals import Arrivals
+from .delays.schedule import Arrivals
 from .hints import coerced
 
 __all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_known", "plain", "written"]

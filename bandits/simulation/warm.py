@@ -18,8 +18,8 @@ with suppress(Exception):  # what is broken is reported where it is needed
     for kind in ("agent", "environment"):
         load_builtin(kind)
 
+    from ..io.store.parts import column, encode
     from ..numerics.kernels import count_pulls
-    from ..store.parts import column, encode
 
     count_pulls(np.zeros(1, dtype=np.int64), np.zeros((1, 1), dtype=np.int64))
     encode(pa.table({"regret": column(np.zeros(1))}))

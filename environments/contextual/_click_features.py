@@ -7,11 +7,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits._text.wording import count
+from bandits.io.tables.columns import is_lists, is_number
+from bandits.io.tables.table import Table
+from bandits.io.tables.times import clock
 from bandits.protocol import FloatArray
-from bandits.tables.columns import is_lists, is_number
-from bandits.tables.table import Table
-from bandits.tables.times import clock
-from bandits.text.wording import count
 
 from ._data import OUTCOME, PROPENSITY, snake_case
 

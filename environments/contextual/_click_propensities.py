@@ -19,8 +19,8 @@ from typing import Any
 
 import numpy as np
 
+from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray, IntArray
-from bandits.tables.table import Table
 
 __all__ = ["EQUAL", "SHARES", "check_propensities", "propensities"]
 

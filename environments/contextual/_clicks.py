@@ -13,11 +13,11 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.table import Table
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
-from bandits.tables.files import is_file, read_table
-from bandits.tables.table import Table
 
 from ._click_features import described, standard_columns
 from ._click_propensities import EQUAL, check_propensities, propensities

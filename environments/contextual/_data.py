@@ -9,11 +9,11 @@ from pathlib import Path
 
 import numpy as np
 
+from bandits._text.installing import install_command
+from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.table import Table, standardised
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
-from bandits.tables.files import is_file, read_table
-from bandits.tables.table import Table, standardised
-from bandits.text.installing import install_command
 
 from ._rows import context_of
 from .linear import longest

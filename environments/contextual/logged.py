@@ -6,10 +6,10 @@ the visitor did, and the round is over; else it is asked about the next one. So 
 the clicks, that it would have had on the site [1], whatever the probabilities with which the log was written [2]. It
 meets nobody twice: clicks that it has learnt must not judge it. Nobody knows the regret.
 
-More replications are no more data: all replay one log. So the log has columns from which `bandits.results.one_log`
-tells how far another log would have led to another result. ``halves`` is the reward of the same rounds on 64 random
-halves of the log; the halves are the same for all replications and agents. ``log_share`` is how much of the log was
-used up.
+More replications are no more data: all replay one log. So the log has columns from which
+`bandits.analysis.results.one_log` tells how far another log would have led to another result. ``halves`` is the reward
+of the same rounds on 64 random halves of the log; the halves are the same for all replications and agents.
+``log_share`` is how much of the log was used up.
 
 Differences from the sources: the log is read in random orders, not in its own. Where very few rows have a propensity
 below c, they count more than once, which happens to one row in a hundred at most. A replication that has read the whole

@@ -17,11 +17,11 @@ from pathlib import Path
 
 import numpy as np
 
+from bandits._text.numbers import count_text
+from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import is_file, read_table
-from bandits.text.numbers import count_text
 
 from ._rows import DrawnRows, context_of
 

@@ -22,11 +22,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits.io.tables.files import with_digest
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.tables.files import with_digest
 from bandits.theory.best_arm import information_needed
 
 from .._checks import at_least, matrix, vector

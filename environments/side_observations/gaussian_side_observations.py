@@ -30,7 +30,7 @@ from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
 from .._base import BaseEnvironment
-from ._sight import Graph, Sigma, instance, resolve
+from ._feedback_graph import Graph, Sigma, instance, resolve
 
 __all__ = ["GaussianSideObservations"]
 

@@ -2,7 +2,7 @@
 
 There are always K Bernoulli arms. With a certain probability per round, one of them retires, and a new arm takes its
 place. Means are drawn from a Beta distribution. Agents are told which arm is new, and forget what they knew of the old
-one: see `bandits.simulation.renewal`. Regret is measured against the best arm of each round.
+one: see `bandits.simulation.delays.arm_reset`. Regret is measured against the best arm of each round.
 
 References:
     Chapelle and Li, "An Empirical Evaluation of Thompson Sampling", NeurIPS 2011, Section 3.

@@ -13,9 +13,8 @@ if TYPE_CHECKING:
     from torch.nn import Module
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.attention.contexts import Context
     from bandits.neural.noise import Noise
-
-    from .contexts import Context
 
 _RATES = {"softmax": 0.05, "linear": 0.05, "gpt2": 2e-3}  # steps of Adam of what is learnt over contexts
 METHODS = (*_RATES, "least_squares", "cross_validated")
@@ -71,7 +70,7 @@ class AttentionRegression:
         """Log ``unexplained``, and of functions in a plane the ``projection_error`` of what was learnt."""
         import torch
 
-        from .controls import cross_validated, least_squares
+        from bandits.neural.methods.attention.controls import cross_validated, least_squares
 
         draw = self._source(batch)
         new = draw(batch.noise("test", dtype=torch.float64), _ASKED, True)
@@ -88,8 +87,8 @@ class AttentionRegression:
         """What draws so many contexts, whose queries are new patients or not."""
         import torch
 
-        from .contexts import draw_contexts
-        from .patients import Patients
+        from bandits.neural.methods.attention.contexts import draw_contexts
+        from bandits.neural.methods.attention.patients import Patients
 
         if self.data == "diabetes":
             patients = Patients(batch.noise("split", dtype=torch.float64))
@@ -108,7 +107,7 @@ class AttentionRegression:
     def _plane(self, batch: Batch) -> Tensor:
         import torch
 
-        from .contexts import subspace
+        from bandits.neural.methods.attention.contexts import subspace
 
         return subspace(batch.noise("plane", dtype=torch.float64), self.d, 2)
 
@@ -116,10 +115,9 @@ class AttentionRegression:
         """Predictions of an attention layer that was trained on other contexts."""
         import torch
 
+        from bandits.neural.methods.attention.prompts import Prompted, small_gpt2
+        from bandits.neural.methods.attention.window import LinearAttention, SoftmaxAttention, learn, projection_error
         from bandits.neural.training.networks import Networks
-
-        from .prompts import Prompted, small_gpt2
-        from .window import LinearAttention, SoftmaxAttention, learn, projection_error
 
         build: dict[str, Callable[[int], Module]] = {
             "softmax": SoftmaxAttention,

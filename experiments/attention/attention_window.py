@@ -12,9 +12,8 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.attention.contexts import Context
     from bandits.neural.noise import Noise
-
-    from .contexts import Context
 
 _ASKED = 2000  # new contexts to judge by
 _FIXED: dict[str, Any] = {"examples": 100, "lipschitz": 2.0, "noise_std": 1.0}
@@ -70,9 +69,9 @@ class AttentionWindow:
         """Log ``kappa``, ``signal`` = n L^2 / sigma^2, and ``excess_error``, relative to the best window's error."""
         import torch
 
-        from .contexts import draw_contexts
-        from .window import attend
-        from .window_theory import best_kappa
+        from bandits.neural.methods.attention.contexts import draw_contexts
+        from bandits.neural.methods.attention.window import attend
+        from bandits.neural.methods.attention.window_theory import best_kappa
 
         def error(kappa: Tensor) -> Tensor:
             return (attend(new.x, new.y, kappa[:, None, None] * new.q) - new.target).square().mean(1)
@@ -97,9 +96,8 @@ class AttentionWindow:
     def _learnt(self, draw: Callable[[], Context], batch: Batch) -> Tensor:
         import torch
 
+        from bandits.neural.methods.attention.window import Window, learn
         from bandits.neural.training.networks import Networks
-
-        from .window import Window, learn
 
         layers = Networks(Window, batch.noise("weights", dtype=torch.float64))
         learn(layers, draw, steps=self.steps)

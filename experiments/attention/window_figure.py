@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from bandits import load
-from bandits.experiments.attention.window_theory import best_kappa, exponent
-from bandits.plots import as_svg
+from bandits.analysis.plots import as_svg
+from bandits.neural.methods.attention.window_theory import best_kappa, exponent
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from bandits.results.trial_log import NeuralLog
+    from bandits.analysis.results.trial_log import NeuralLog
 
 __all__ = ["draw_windows"]
 

@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING, ClassVar
 from bandits import register_trial
 from bandits.neural import checks
 from bandits.neural.experiment import Training
-
-from .models.recipe_settings import SETTINGS
+from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -70,11 +69,10 @@ class DigitDDIM:
         """Log the root mean square distance to the nearest test digit, and the evaluations made; keep the digits."""
         import torch
 
+        from bandits.neural.methods.diffusion.models.data import load_digits
+        from bandits.neural.methods.diffusion.models.recipes import RECIPES, schedule_of
+        from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
         from bandits.neural.training.loop import untrained
-
-        from .models.data import load_digits
-        from .models.recipes import RECIPES, schedule_of
-        from .models.sampler import Diffusion, play
 
         recipe, digits = RECIPES[self.network], load_digits()
         dtype = torch.float64 if self.precision == "float64" else torch.float32

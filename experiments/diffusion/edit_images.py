@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import register_trial
 from bandits.neural.checks import at_least, choice, share
 from bandits.neural.experiment import Training
+from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
 from .editing_trials import Edit
-from .models.recipe_settings import SETTINGS
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -108,10 +108,10 @@ class EditMnist(Edit):
         """
         import torch
 
-        from .flows.editing import METHODS, nearest, strokes
-        from .flows.flow import Flow, even_times
-        from .flows.null_text import ByVectors
-        from .inverse.image_metrics import classifier_agreement, ssim
+        from bandits.neural.methods.diffusion.flows.editing import METHODS, nearest, strokes
+        from bandits.neural.methods.diffusion.flows.flow import Flow, even_times
+        from bandits.neural.methods.diffusion.flows.null_text import ByVectors
+        from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement, ssim
 
         dtype = getattr(torch, self.precision)
         codec, model, judge = (
@@ -155,7 +155,7 @@ class EditMnist(Edit):
         """Digits, what they show, and what is asked for."""
         import torch
 
-        from .models.data import load_mnist
+        from bandits.neural.methods.diffusion.models.data import load_mnist
 
         images = load_mnist()
         x, shown = getattr(images, self.part), getattr(images, f"{self.part}_labels")
@@ -168,7 +168,7 @@ class EditMnist(Edit):
 
     def _known(self, device: Any, dtype: Any) -> tuple[Tensor, Tensor]:
         """The images that the flow has learnt from, with their labels."""
-        from .models.data import load_mnist
+        from bandits.neural.methods.diffusion.models.data import load_mnist
 
         images = load_mnist()
         return images.train.to(device, dtype), images.train_labels.to(device)

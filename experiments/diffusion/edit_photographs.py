@@ -90,12 +90,11 @@ class EditPhotographs(ShowsPhotographs, Edit):
         """Log similarity and the evaluations made; keep the images before and after."""
         import torch
 
+        from bandits.neural.methods.diffusion.flows.editing import METHODS
+        from bandits.neural.methods.diffusion.flows.flow import Flow
+        from bandits.neural.methods.diffusion.inverse.image_metrics import ssim
+        from bandits.neural.methods.diffusion.models.own_images import load_photographs
         from bandits.neural.pipelines.pretrained import examine
-
-        from .flows.editing import METHODS
-        from .flows.flow import Flow
-        from .inverse.image_metrics import ssim
-        from .models.own_images import load_photographs
 
         side = examine(self.model).side_of(self.size)
         pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype)

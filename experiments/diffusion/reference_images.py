@@ -16,7 +16,7 @@ from .style_images import TAKES, StyleMnist
 if TYPE_CHECKING:
     from torch import Tensor
 
-    from .styles.painted import PromptedDigits
+    from bandits.neural.methods.diffusion.styles.painted import PromptedDigits
 
 __all__ = ["METHODS", "ReferenceMnist"]
 
@@ -85,14 +85,14 @@ class ReferenceMnist(StyleMnist):
 
     def model(self, *parts: Any) -> PromptedDigits:
         """What draws, from a flow, its codec, the shape of latents, a schedule and a device."""
-        from .styles.painted import PromptedDigits
+        from bandits.neural.methods.diffusion.styles.painted import PromptedDigits
 
         return PromptedDigits(*parts)
 
     def prompts(self, asked: Tensor, unknown: Tensor, reference: Tensor) -> tuple[Any, Any]:
         """The prompt with digits (B,) and references (B, size), and the empty one."""
-        from .models.prompted import Prompt
-        from .styles.aggregation import aggregate, together
+        from bandits.neural.methods.diffusion.models.prompted import Prompt
+        from bandits.neural.methods.diffusion.styles.aggregation import aggregate, together
 
         mix = aggregate if self.attention == "aggregated" else together
         shown = reference * (self.attention != "hidden")

@@ -11,15 +11,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import register_trial
 from bandits.neural.checks import HUGE, at_least, choice, not_negative, probability, whole, yes_or_no
-
-from .restorers import OPERATORS, OWN, OWN_OPERATORS, TAKES, options_of
+from bandits.neural.methods.diffusion.restorers import OPERATORS, OWN, OWN_OPERATORS, TAKES, options_of
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-
-    from .models.sampler import Restored
+    from bandits.neural.methods.diffusion.models.sampler import Restored
 
 __all__ = ["Restore", "RestoreMixture"]
 
@@ -82,7 +80,7 @@ class Restore:
 
     def _log(self, batch: Batch, run: Restored, x: Tensor, operator: Any, truth: Tensor) -> None:
         """Log errors of x, one image for each replication, and the evaluations made; keep truth and x."""
-        from .inverse.image_metrics import psnr, seen_and_hidden_error, ssim
+        from bandits.neural.methods.diffusion.inverse.image_metrics import psnr, seen_and_hidden_error, ssim
 
         seen, hidden = seen_and_hidden_error(operator, x, truth)
         batch.log(self.steps, "psnr", psnr(x, truth))
@@ -155,11 +153,11 @@ class RestoreMixture(Restore):
         """Log energy_distance, mean_error and spread_ratio against the posterior, and errors of the first chain."""
         import torch
 
-        from .inverse.cosine_mixture import SHAPE, CosineMixture
-        from .inverse.image_metrics import energy_distance
-        from .inverse.operators import measure
-        from .inverse.restoration import Chains, operator_of, restore
-        from .models.sampler import Restored
+        from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE, CosineMixture
+        from bandits.neural.methods.diffusion.inverse.image_metrics import energy_distance
+        from bandits.neural.methods.diffusion.inverse.operators import measure
+        from bandits.neural.methods.diffusion.inverse.restoration import Chains, operator_of, restore
+        from bandits.neural.methods.diffusion.models.sampler import Restored
 
         noise = partial(batch.noise, dtype=torch.float64)
 

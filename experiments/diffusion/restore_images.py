@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import register_trial
 from bandits.neural.checks import at_least, choice, share
 from bandits.neural.experiment import Training
+from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
+from bandits.neural.methods.diffusion.restorers import on_pixels
 
-from .models.recipe_settings import SETTINGS
 from .restoration_trials import Restore
-from .restorers import on_pixels
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -28,7 +28,7 @@ class Images:
     """A data set, and the recipes of the networks that know it.
 
     Attributes:
-        data: Its name in `bandits.experiments.diffusion.models.data`.
+        data: Its name in `bandits.neural.methods.diffusion.models.data`.
         codec, latent, pixel, judge: Recipes: a codec, noise predictors on latents and on pixels, and a classifier.
         counts: Images to choose parameters by, and to judge by.
         factor: Pixels on a side of the blocks of super-resolution.
@@ -114,11 +114,11 @@ class RestoreImages(Restore):
         """
         import torch
 
-        from .inverse.image_metrics import classifier_agreement
-        from .inverse.operators import measure
-        from .inverse.restoration import operator_of, restore
-        from .models.data import load_images
-        from .models.recipes import schedule_of
+        from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
+        from bandits.neural.methods.diffusion.inverse.operators import measure
+        from bandits.neural.methods.diffusion.inverse.restoration import operator_of, restore
+        from bandits.neural.methods.diffusion.models.data import load_images
+        from bandits.neural.methods.diffusion.models.recipes import schedule_of
 
         dtype = getattr(torch, self.precision)
         images, chosen = load_images(self.images.data), [r % self.items for r in batch.replications]

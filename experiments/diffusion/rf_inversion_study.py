@@ -42,7 +42,7 @@ The paper has photographs of bedrooms and churches from strokes (L2 82.65 agains
 inversion) with a far larger network, compares with SDEdit at its published strength, and measures realism by KID.
 
 The quick size is one network, 24 images and 24 calls. The full size has three networks, 500 images and 12, 24 and 48
-calls; intervals and differences are over images and networks (`bandits.statistics.crossed`).
+calls; intervals and differences are over images and networks (`bandits.analysis.statistics.crossed`).
 
 ``--model FOLDER`` edits photographs by a prompt with a pre-trained pipeline of Flux or Stable Diffusion 3
 instead. It has not been run on real weights here.

@@ -11,15 +11,13 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import register_trial
 from bandits.neural.checks import HUGE, at_least, choice, not_negative, positive, probability, share, whole
 from bandits.neural.experiment import Training
-
-from .models.recipe_settings import SETTINGS
+from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-
-    from .styles.painted import PaintedDigits
+    from bandits.neural.methods.diffusion.styles.painted import PaintedDigits
 
 __all__ = ["TAKES", "StyleMnist", "checked_options"]
 
@@ -104,7 +102,7 @@ class StyleMnist:
 
     def model(self, *parts: Any) -> PaintedDigits:
         """What draws, from a flow, its codec, the shape of latents, a schedule and a device."""
-        from .styles.painted import PaintedDigits
+        from bandits.neural.methods.diffusion.styles.painted import PaintedDigits
 
         return PaintedDigits(*parts)
 
@@ -137,12 +135,11 @@ class StyleMnist:
         """
         import torch
 
+        from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
+        from bandits.neural.methods.diffusion.models.data import STYLES, load_images
+        from bandits.neural.methods.diffusion.models.sampler import Diffusion
+        from bandits.neural.methods.diffusion.styles.steered import features_cost, steered
         from bandits.neural.pipelines.schedule import scaled_linear
-
-        from .inverse.image_metrics import classifier_agreement
-        from .models.data import STYLES, load_images
-        from .models.sampler import Diffusion
-        from .styles.steered import features_cost, steered
 
         codec, flow, features, judge, reader = (
             batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs()

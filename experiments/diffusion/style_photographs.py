@@ -106,12 +106,11 @@ class StylePhotographs(ShowsPhotographs):
         """Log the similarity of styles and the evaluations made; keep the reference and the drawing."""
         import torch
 
+        from bandits.neural.methods.diffusion.models.own_images import load_photographs
+        from bandits.neural.methods.diffusion.models.sampler import Diffusion
+        from bandits.neural.methods.diffusion.styles.aggregation import install
+        from bandits.neural.methods.diffusion.styles.steered import features_cost, steered
         from bandits.neural.pipelines.pretrained import examine
-
-        from .models.own_images import load_photographs
-        from .models.sampler import Diffusion
-        from .styles.aggregation import install
-        from .styles.steered import features_cost, steered
 
         attention, steering = METHODS[self.method]
         side = examine(self.model).side_of(self.size)

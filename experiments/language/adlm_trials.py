@@ -15,8 +15,7 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-
-    from .texts import Texts
+    from bandits.neural.methods.language.texts import Texts
 
 METHODS = ("adlm", "two_stage", "mdlm", "autoregressive")
 _ANCHORS = ("rare", "deciding", "common", "all")
@@ -123,7 +122,7 @@ class LanguageModel:
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Fill in the digest of the text where a trial is declared; `check` refuses a text that is not there."""
-        from .subjects import digest_of, whole_text
+        from bandits.neural.methods.language.subjects import digest_of, whole_text
 
         text = given.get("text")
         if not text or not isinstance(text, str) or not Path(text).exists() or given.get("text_digest"):
@@ -134,9 +133,10 @@ class LanguageModel:
         """Refuse a model or a text that is missing, too small, or another than the declared one."""
         if self.data != "own":
             return
-        from .own_text import tokens_of
+        from bandits.neural.methods.language.own_text import tokens_of
+        from bandits.neural.methods.language.subjects import digest_of, whole_text
+
         from .reads_text import check_model
-        from .subjects import digest_of, whole_text
 
         if self.model:
             check_model(self.model, self.weights)
@@ -152,7 +152,7 @@ class LanguageModel:
         """Log ``surprise``, ``excess`` over the entropy where that is known, and what the context is worth."""
         import torch
 
-        from .learning import fit, judge, write
+        from bandits.neural.methods.language.learning import fit, judge, write
 
         texts = self._source(batch)
         nets = fit(self, texts, batch)
@@ -181,8 +181,8 @@ class LanguageModel:
         batch.keep("written", appeared, words=[texts.spell(text) for text in written.tolist()])
 
     def _source(self, batch: Batch) -> Texts:
-        from .own_text import tokens_of
-        from .texts import Pieces, RareWord
+        from bandits.neural.methods.language.own_text import tokens_of
+        from bandits.neural.methods.language.texts import Pieces, RareWord
 
         noise = batch.noise("language")
         if self.data == "rare_word":
@@ -224,7 +224,7 @@ class AnchoredTables:
         """Log ``excess``: nats per text above the language's entropy."""
         import numpy as np
 
-        from .counted_tables import Star, surprise_of_tables
+        from bandits.neural.methods.language.counted_tables import Star, surprise_of_tables
 
         excess = []
         for seed in batch.noise("language").seeds():

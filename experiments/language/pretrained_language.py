@@ -50,7 +50,7 @@ class PretrainedLanguage:
 
     def check(self) -> None:
         """Refuse a folder without a model, and a text that is not there."""
-        from bandits.experiments.language.predictors import check_predicts
+        from bandits.neural.methods.language.predictors import check_predicts
         from bandits.neural.pipelines.encoder import INDEX
         from bandits.neural.pipelines.folder import locate
 
@@ -63,7 +63,12 @@ class PretrainedLanguage:
         """Log ``surprise_per_character`` and, by token, ``perplexity``."""
         import torch
 
-        from bandits.experiments.language.predictors import check_tokens, finds_hidden_words, load_model, load_tokenizer
+        from bandits.neural.methods.language.predictors import (
+            check_tokens,
+            finds_hidden_words,
+            load_model,
+            load_tokenizer,
+        )
         from bandits.neural.training.model_files import digest_of
 
         model = batch.model(("transformers", self.model), lambda: load_model(self.model))
@@ -88,7 +93,7 @@ class PretrainedLanguage:
 
     def _passages(self, batch: Batch) -> list[str]:
         """What each replication reads."""
-        from bandits.experiments.language.texts import manual
+        from bandits.neural.methods.language.texts import manual
 
         text = " ".join((Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()).split())
         if len(text) < self.length * (max(batch.replications) + 1):
@@ -128,7 +133,7 @@ def _logits(model: Any, first: int, last: int | None, x: Tensor) -> Tensor:
 
 def _exact(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
     """Surprise at each token of a passage, (L,)."""
-    from bandits.experiments.language.masked_diffusion import surprise
+    from bandits.neural.methods.language.masked_diffusion import surprise
 
     return surprise(predict(x[None])[0, :-1].log_softmax(-1), x).double()
 
@@ -137,7 +142,7 @@ def _bounded(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: in
     """What each token of a passage adds to the NELBO, (L,): the mean over several ways to hide tokens."""
     import torch
 
-    from bandits.experiments.language.masked_diffusion import hide, surprise
+    from bandits.neural.methods.language.masked_diffusion import hide, surprise
     from bandits.neural.noise import Noise
 
     noise, views = Noise(seed, range(1), x.device), torch.arange(_VIEWS, device=x.device)

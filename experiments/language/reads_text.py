@@ -44,7 +44,7 @@ class ReadsText:
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Fill in the digest of the text where a trial is declared; `check` refuses a folder that is not there."""
-        from .subjects import digest_of_text
+        from bandits.neural.methods.language.subjects import digest_of_text
 
         text = given.get("text")
         if not isinstance(text, str) or not Path(text).exists() or not text or given.get("text_digest"):
@@ -54,7 +54,7 @@ class ReadsText:
 
     def check(self) -> None:
         """Refuse a model or a text that is missing, too small, or another than the declared one."""
-        from .subjects import digest_of_text
+        from bandits.neural.methods.language.subjects import digest_of_text
 
         if self.model:
             check_model(self.model, self.weights)
@@ -66,7 +66,7 @@ class ReadsText:
 
     def _open(self, batch: Batch) -> tuple[Any, list[Tensor]]:
         """The transformer, and the passages of each subject."""
-        from .encoders import small_transformer
+        from bandits.neural.methods.language.encoders import small_transformer
 
         if self.model:
             encoder = batch.pretrained(self.model, self.weights, family="encoder")
@@ -76,7 +76,7 @@ class ReadsText:
 
     def _width(self) -> int:
         """Numbers that the transformer has for each token."""
-        from .encoders import WIDTH
+        from bandits.neural.methods.language.encoders import WIDTH
 
         if not self.model:
             return WIDTH
@@ -88,16 +88,16 @@ class ReadsText:
         return int(config.get_text_config().hidden_size)
 
     def _tokenizer(self) -> Any:
-        from .encoders import word_tokenizer
-        from .predictors import load_tokenizer
-        from .subjects import texts_in
+        from bandits.neural.methods.language.encoders import word_tokenizer
+        from bandits.neural.methods.language.predictors import load_tokenizer
+        from bandits.neural.methods.language.subjects import texts_in
 
         return load_tokenizer(self.model) if self.model else word_tokenizer(texts_in(self.text))
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
         """The passages of each subject, (N, length)."""
-        from .passages import cut
-        from .subjects import subjects
+        from bandits.neural.methods.language.passages import cut
+        from bandits.neural.methods.language.subjects import subjects
 
         texts = subjects(self.text)
         if len(texts) < self.least_subjects:

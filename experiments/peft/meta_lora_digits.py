@@ -12,10 +12,9 @@ from bandits.neural import checks
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.peft.digit_tasks import TaskSet
     from bandits.neural.noise import Noise
     from bandits.neural.training.networks import Networks
-
-    from .digit_tasks import TaskSet
 
 METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
 _MOST_SHOTS = {  # how many samples of a new task there are to learn from, and why
@@ -82,8 +81,8 @@ class MetaLoraDigits:
         """Log ``accuracy_n``, the mean over the new tasks after learning from n samples, by step of fine-tuning."""
         import torch
 
-        from .digit_retraining import digit_networks, fine_tune
-        from .digit_tasks import conflicting, few_shot, pairs
+        from bandits.neural.methods.peft.digit_retraining import digit_networks, fine_tune
+        from bandits.neural.methods.peft.digit_tasks import conflicting, few_shot, pairs
 
         noise = partial(batch.noise, dtype=torch.float64)
 
@@ -97,7 +96,7 @@ class MetaLoraDigits:
                 batch.log(step, f"accuracy_{n}", accuracy.mean(1))
 
     def _retrained(self, base: Networks, tasks: TaskSet, noise: Noise) -> Networks:
-        from .digit_retraining import last_layer_ml, lora_ml, reptile, standard_retraining
+        from bandits.neural.methods.peft.digit_retraining import last_layer_ml, lora_ml, reptile, standard_retraining
 
         if self.method == "lora_ml":
             return lora_ml(base, tasks, noise, rank=self.rank, epochs=self.epochs)

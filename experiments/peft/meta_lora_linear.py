@@ -13,8 +13,7 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-
-    from .linear_tasks import Statistics
+    from bandits.neural.methods.peft.linear_tasks import Statistics
 
 METHODS = ("lora_ml", "standard_retraining", "least_squares")
 
@@ -77,8 +76,8 @@ class MetaLoraLinear:
         """Log ``test_error`` by step of fine-tuning, and ``base_error`` |A - A*|_F of what was retrained."""
         import torch
 
-        from .linear_lora_ml import fine_tune, fine_tuning_rank, least_squares
-        from .linear_tasks import draw_tasks, observe
+        from bandits.neural.methods.peft.linear_lora_ml import fine_tune, fine_tuning_rank, least_squares
+        from bandits.neural.methods.peft.linear_tasks import draw_tasks, observe
 
         noise = partial(batch.noise, dtype=torch.float64)
 
@@ -103,7 +102,7 @@ class MetaLoraLinear:
 
     def _retrained(self, data: Statistics, batch: Batch) -> Tensor:
         """The base, (B, d, d)."""
-        from .linear_lora_ml import lora_ml, standard_retraining
+        from bandits.neural.methods.peft.linear_lora_ml import lora_ml, standard_retraining
 
         if self.method == "standard_retraining":
             return standard_retraining(data)

@@ -64,8 +64,8 @@ class MetaLoraShallow:
         """Log ``test_loss``, against outputs without noise, by step of fine-tuning."""
         import torch
 
-        from .linear_lora_ml import fine_tuning_rank
-        from .shallow import draw_shallow, fine_tune, init_net, observe, retrain
+        from bandits.neural.methods.peft.linear_lora_ml import fine_tuning_rank
+        from bandits.neural.methods.peft.shallow import draw_shallow, fine_tune, init_net, observe, retrain
 
         noise = partial(batch.noise, dtype=torch.float64)
 

@@ -16,8 +16,7 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-
-    from .reader_tasks import Group
+    from bandits.neural.methods.peft.reader_tasks import Group
 
 __all__ = ["METHODS", "MetaLoraText"]
 
@@ -142,10 +141,9 @@ class MetaLoraText(ReadsText):
 
     def _groups(self, subjects: list[Tensor], batch: Batch) -> Sequence[Group]:
         """Readers to retrain on, others to choose learning rates by, and new ones."""
-        from bandits.experiments.language.passages import draw, split
-
-        from .dialogues import draw_speakers
-        from .reader_tasks import Likes, draw_readers
+        from bandits.neural.methods.language.passages import draw, split
+        from bandits.neural.methods.peft.dialogues import draw_speakers
+        from bandits.neural.methods.peft.reader_tasks import Likes, draw_readers
 
         if self._speaks():
             return draw_speakers(batch.noise("readers"), subjects, self._sizes(max(map(len, subjects))))
@@ -165,7 +163,7 @@ class MetaLoraText(ReadsText):
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
         """The passages of each subject, (N, length), or the questions to each speaker, (n, C, length)."""
-        from .dialogues import questions
+        from bandits.neural.methods.peft.dialogues import questions
 
         if self._speaks():
             return questions(self.text, tokenizer, self.length, sum(count for count, _ in self._sizes(0)))
@@ -173,7 +171,7 @@ class MetaLoraText(ReadsText):
 
     def _retrained(self, transformer: Any, before: Group, lr: float) -> Any:
         """The transformer after it has met other readers, who marked everything."""
-        from .readers import Readers
+        from bandits.neural.methods.peft.readers import Readers
 
         own = METHODS[self.method][0]
         if own is None:
@@ -188,7 +186,7 @@ class MetaLoraText(ReadsText):
 
     def _accuracy(self, transformer: Any, new: Group, rate: float) -> float:
         """How well new readers are known after learning from what they have marked."""
-        from .readers import Readers
+        from bandits.neural.methods.peft.readers import Readers
 
         readers = Readers(transformer, len(new), METHODS[self.method][1], self.rank)
         readers.fit(new.draw, steps=self.steps, lr=rate)

@@ -73,8 +73,8 @@ class InfoNCEImages:
 
     def run(self, batch: Batch) -> None:
         """Log ``agreement``, the normalised mutual information of clusters and digits, and the last loss."""
-        from .clusters import agreement_with
-        from .images import images
+        from bandits.neural.methods.representations.clusters import agreement_with
+        from bandits.neural.methods.representations.images import images
 
         x, labels = images(self.data)
         x = x.to(batch.device)
@@ -100,10 +100,9 @@ class InfoNCEImages:
         import torch
         from torch import nn
 
+        from bandits.neural.methods.representations.images import warped
+        from bandits.neural.methods.representations.infonce import Sphere, learn
         from bandits.neural.training.networks import Networks
-
-        from .images import warped
-        from .infonce import Sphere, learn
 
         noise, pixels = batch.noise("augmentations", dtype=x.dtype), x[0].numel()
         encoders = Networks(

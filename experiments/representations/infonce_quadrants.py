@@ -75,10 +75,9 @@ class InfoNCEQuadrants:
         """Log ``homogeneity``, ``codes`` in use, the share of points whose augmentations are ``cut``, and the loss."""
         import torch
 
+        from bandits.neural.methods.representations.clusters import code_of, homogeneity
+        from bandits.neural.methods.representations.infonce import learn
         from bandits.neural.training.networks import Networks
-
-        from .clusters import code_of, homogeneity
-        from .infonce import learn
 
         noise = batch.noise("augmentations", dtype=torch.float64)
         x = self._draw(batch)
@@ -111,7 +110,7 @@ class InfoNCEQuadrants:
 
         from torch import nn
 
-        from .infonce import Cube, Waves
+        from bandits.neural.methods.representations.infonce import Cube, Waves
 
         first = [Waves(2, self.frequency)] if self.frequency else []
         sizes = [256 if first else 2, *self.widths]

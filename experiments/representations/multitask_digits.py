@@ -14,9 +14,8 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.representations.multitask_relu import Draw
     from bandits.neural.noise import Noise
-
-    from .multitask_relu import Draw
 
 METHODS = ("multitask", "single_task", "random", "pixels")
 _OLD_IMAGES = 2500  # of MNIST's 5000; the others are for the new task
@@ -70,8 +69,8 @@ class MultitaskDigits:
         """Log the ``accuracy`` on images that were not labelled."""
         import torch
 
-        from .images import images
-        from .multitask_relu import learn_features, probe, relu_features
+        from bandits.neural.methods.representations.images import images
+        from bandits.neural.methods.representations.multitask_relu import learn_features, probe, relu_features
 
         noise = partial(batch.noise, dtype=torch.float64)
 

@@ -13,9 +13,8 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.representations.multitask_relu import Draw
     from bandits.neural.noise import Noise
-
-    from .multitask_relu import Draw
 
 METHODS = ("multitask", "single_task", "random", "oracle")
 _ASKED = 2000  # new inputs to judge by
@@ -71,7 +70,7 @@ class MultitaskDirections:
         """
         import torch
 
-        from .multitask_relu import alignment, probe, relu_features
+        from bandits.neural.methods.representations.multitask_relu import alignment, probe, relu_features
 
         noise = partial(batch.noise, dtype=torch.float64)
 
@@ -89,7 +88,7 @@ class MultitaskDirections:
             batch.log(1, "directions", torch.linalg.matrix_rank(W @ M.mT, rtol=_SHOWN))
 
     def _features(self, W: Tensor, M: Tensor, noise: Noise) -> Tensor:
-        from .multitask_relu import learn_features
+        from bandits.neural.methods.representations.multitask_relu import learn_features
 
         if self.method == "random":
             return W

@@ -10,18 +10,16 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import register_trial
 from bandits.errors import BadParameter
 from bandits.neural import checks
-
-from .methods import CLASSIFICATION, Method
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.unlearning.colours import DrawnDigits
+    from bandits.neural.methods.unlearning.request import Samples
     from bandits.neural.noise import Noise
     from bandits.neural.training.networks import Networks
-
-    from .colours import DrawnDigits
-    from .request import Samples
 
 _LEARNT, _TESTED, _PIXELS = 2000, 500, 256  # of digits
 _MOST_TESTED = 2000
@@ -57,7 +55,7 @@ class _OnDigits(ABC):
         self.steps, self.at_hand, self.width, self.training = steps, at_hand, width, training
         self.images, self.images_digest = images, images_digest
         if images:
-            from .own_images import classified
+            from bandits.neural.methods.unlearning.own_images import classified
 
             classified(images)
 
@@ -67,14 +65,14 @@ class _OnDigits(ABC):
         images = given.get("images")
         if not images or not isinstance(images, str) or given.get("images_digest"):
             return dict(given)
-        from .own_images import classified
+        from bandits.neural.methods.unlearning.own_images import classified
 
         return {**given, "images": str(Path(images).absolute()), "images_digest": classified(images).digest}
 
     def check(self) -> None:
         """Refuse other images than the declared ones."""
         if self.images:
-            from .own_images import classified
+            from bandits.neural.methods.unlearning.own_images import classified
 
             if classified(self.images).digest != self.images_digest:
                 raise BadParameter(f"the images in {self.images} have changed since the experiment was declared")
@@ -86,7 +84,7 @@ class _OnDigits(ABC):
 
     def run(self, batch: Batch) -> None:
         """Train, unlearn, and log what is left."""
-        from .request import Labels, Request
+        from bandits.neural.methods.unlearning.request import Labels, Request
 
         digits = self._draw(batch.noise("digits"))
         kept, forgotten = self._samples(digits, batch.noise("samples"))
@@ -101,11 +99,11 @@ class _OnDigits(ABC):
     def _draw(self, noise: Noise) -> DrawnDigits:
         import torch
 
-        from .colours import divide, draw_digits
+        from bandits.neural.methods.unlearning.colours import divide, draw_digits
 
         if not self.images:
             return draw_digits(noise, _LEARNT, _TESTED)
-        from .own_images import classified
+        from bandits.neural.methods.unlearning.own_images import classified
 
         own = classified(self.images)
         tested = min(len(own.label) // 6, _MOST_TESTED)
@@ -114,19 +112,18 @@ class _OnDigits(ABC):
 
     def _network(self, outputs: int) -> nn.Module:
         if self.images:
-            from .resnet import ResNet
+            from bandits.neural.methods.unlearning.resnet import ResNet
 
             return ResNet(outputs, -(-self.width // 2))
-        from .colours import perceptron
+        from bandits.neural.methods.unlearning.colours import perceptron
 
         return perceptron(3 * _PIXELS, self.width, outputs)
 
     def _start(self, batch: Batch, digits: DrawnDigits, kept: Samples, forgotten: Samples) -> Networks:
         """Networks that a method begins with: trained on all data, but for the controls."""
+        from bandits.neural.methods.unlearning.colours import fit
+        from bandits.neural.methods.unlearning.request import Labels
         from bandits.neural.training.networks import Networks
-
-        from .colours import fit
-        from .request import Labels
 
         questions = self.questions(digits.classes)
 
@@ -207,7 +204,7 @@ class UnlearningLabels(_OnDigits):
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
         import torch
 
-        from .colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, coloured
 
         def labelled(rows: slice, colour: int, name: int) -> Samples:
             digit = digits.digit[:, rows]
@@ -222,7 +219,7 @@ class UnlearningLabels(_OnDigits):
     def _judge(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
-        from .colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, coloured
 
         with torch.no_grad():
             grey, red, green = (_logits(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
@@ -276,7 +273,7 @@ class UnlearningCollapse(_OnDigits):
         return (classes,)
 
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
-        from .colours import coloured
+        from bandits.neural.methods.unlearning.colours import coloured
 
         exceptions = -(-digits.x.shape[1] // 100)
         colour = digits.digit.clone()
@@ -287,14 +284,14 @@ class UnlearningCollapse(_OnDigits):
 
     def _before(self, digits: DrawnDigits, kept: Samples) -> Samples:
         """Grey digits, to learn shapes from."""
-        from .colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, coloured
 
         return coloured(1 - digits.x, GREY), digits.digit[..., None]
 
     def _judge(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
-        from .colours import coloured
+        from bandits.neural.methods.unlearning.colours import coloured
 
         with torch.no_grad():
             named = [

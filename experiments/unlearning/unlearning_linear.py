@@ -8,15 +8,13 @@ from typing import TYPE_CHECKING, ClassVar
 from bandits import register_trial
 from bandits.errors import BadParameter
 from bandits.neural import checks
-
-from .methods import REGRESSION, Method
+from bandits.neural.methods.unlearning.methods import REGRESSION, Method
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
     from bandits.neural.batch import Batch
-
-    from .request import Request, Samples
+    from bandits.neural.methods.unlearning.request import Request, Samples
 
 
 @register_trial("unlearning_linear", source="Block et al. (2025), for linear models; the data are this project's own")
@@ -66,9 +64,8 @@ class UnlearningLinear:
         """Log the ``distance`` to the smallest model that fits what is kept, relative to its size."""
         import torch
 
+        from bandits.neural.methods.unlearning.request import Numbers, Request
         from bandits.neural.training.networks import Networks
-
-        from .request import Numbers, Request
 
         kept, forgotten = self._draw(batch)
         nets = Networks(self._fresh, batch.noise("weights", dtype=torch.float64))

@@ -8,16 +8,14 @@ from typing import TYPE_CHECKING, ClassVar
 
 from bandits import register_trial
 from bandits.neural import checks
-
-from .methods import REGRESSION, Method
+from bandits.neural.methods.unlearning.methods import REGRESSION, Method
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.unlearning.request import Samples
     from bandits.neural.training.networks import Networks
-
-    from .request import Samples
 
 _HALF = 5 * math.pi  # of the interval that inputs come from
 _KEPT, _POISONED = 50, 5
@@ -68,7 +66,7 @@ class UnlearningPoison:
         """
         import torch
 
-        from .request import Numbers, Request
+        from bandits.neural.methods.unlearning.request import Numbers, Request
 
         kept, forgotten = self._draw(batch)
         nets = self._start(batch, kept, forgotten)

@@ -40,7 +40,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.unlearning.methods import CLASSIFICATION, REGRESSION
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION
 from bandits.simulation.specs import Spec
 
 __all__ = ["EXPERIMENT", "QUICK"]

@@ -10,17 +10,16 @@ from bandits import register_trial
 from bandits.errors import BadParameter
 from bandits.neural import checks
 from bandits.neural.errors import NumericalError
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method, candidates
 
 from ..language.reads_text import ReadsText
-from .methods import CLASSIFICATION, Method, candidates
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
+    from bandits.neural.methods.unlearning.deletion import Deletion, Left
     from bandits.neural.training.networks import Networks
-
-    from .deletion import Deletion, Left
 
 _CONTROLS = ("oracle", "nothing")
 _RATES = (1e-3, 0.01, 0.03)  # to choose from
@@ -97,7 +96,7 @@ class UnlearningText(ReadsText):
         """Refuse a model that predicts no words, too, and a text that is too short."""
         super().check()
         if self.model:
-            from ..language.predictors import check_predicts
+            from bandits.neural.methods.language.predictors import check_predicts
 
             check_predicts(self.model)
         self._drawn_from(len(self._read_text()[1]) // (1 if self.model else 2))
@@ -144,8 +143,8 @@ class UnlearningText(ReadsText):
         """Two requests that share no passage."""
         import torch
 
-        from ..language.predictors import questions
-        from .deletion import Deletion
+        from bandits.neural.methods.language.predictors import questions
+        from bandits.neural.methods.unlearning.deletion import Deletion
 
         key = ("adapted", self.text_digest, self.weights, self.length, self.rank)
         nets, passages, mask, vocabulary = batch.model(key, lambda: self._adapted(batch))
@@ -179,7 +178,7 @@ class UnlearningText(ReadsText):
 
     def _read_text(self) -> tuple[Any, Tensor]:
         """The tokenizer, and all different passages."""
-        from ..language.predictors import read_passages
+        from bandits.neural.methods.language.predictors import read_passages
 
         return read_passages(self.text, self.text_digest, self.model, self.length, _WORDS)
 
@@ -187,10 +186,9 @@ class UnlearningText(ReadsText):
         """The language model with adapters, passages for requests, the mask if it has one, and its number of tokens."""
         import torch
 
+        from bandits.neural.methods.language.encoders import with_lora
+        from bandits.neural.methods.language.predictors import Predictor, finds_hidden_words, load_model, small_model
         from bandits.neural.training.networks import Networks
-
-        from ..language.encoders import with_lora
-        from ..language.predictors import Predictor, finds_hidden_words, load_model, small_model
 
         tokenizer, passages = self._read_text()
         passages = passages.to(batch.device)

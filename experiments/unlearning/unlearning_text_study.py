@@ -34,7 +34,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.unlearning.methods import CLASSIFICATION
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION
 from bandits.simulation.specs import Spec
 
 _CONTROLS = ("oracle", "nothing")

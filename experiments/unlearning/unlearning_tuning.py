@@ -15,8 +15,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.unlearning.methods import CLASSIFICATION, REGRESSION, candidates
 from bandits.experiments.unlearning.unlearning_study import QUICK
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION, candidates
 
 __all__ = ["EXPERIMENT"]
 

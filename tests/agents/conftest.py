@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Feedback, Problem, Streams, environment
-from bandits.simulation.arrivals import Arrivals
+from bandits.simulation.delays.agent import Late
+from bandits.simulation.delays.schedule import Arrivals
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.late import Late
 from bandits.simulation.specs import Spec
 
 ENVIRONMENTS = {

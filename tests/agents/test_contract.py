@@ -23,8 +23,8 @@ from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import Entry, entries
 from bandits.simulation.experiment import Cell
-from bandits.simulation.foreign_optimiser import OptimiserAgent
 from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 AGENTS = [
     entry

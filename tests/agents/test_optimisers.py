@@ -14,8 +14,8 @@ from agent_rules import SIZE, build, cell_of, play
 from bandits import agent, environment, foreign_optimiser, register_function, simulate
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
-from bandits.simulation.foreign_optimiser import OptimiserAgent
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 OPTIMISERS = [entry for entry in entries("agent") if issubclass(entry.target, OptimiserAgent)]
 PACKAGES = {"cma": "cma", "tpe": "optuna", "pypop7": "pypop7"}

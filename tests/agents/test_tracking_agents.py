@@ -13,8 +13,8 @@ from scipy import stats
 from bandits import Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 from bandits.experiments import WORKED_INSTANCES as INSTANCES
-from bandits.simulation.arrivals import Arrivals
-from bandits.simulation.late import Late
+from bandits.simulation.delays.agent import Late
+from bandits.simulation.delays.schedule import Arrivals
 from bandits.theory.information_lp import lower_bound
 
 INF = math.inf

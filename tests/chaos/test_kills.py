@@ -19,19 +19,19 @@ from ray_nodes import QUIET, Nodes
 
 from bandits import agent, load_plugin
 from bandits.cli.experiments import find_experiment
+from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
-from bandits.scheduler import agenda
+from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
-from bandits.store.run_folder import RunFolder
 
 STUDY = '''
 """Tasks of some milliseconds, so that a kill always meets some of them."""
 from bandits import Experiment, agent, environment
 from bandits.scheduler import agenda
 
-agenda.TASK_SECONDS = 0.02
+task_queue.TASK_SECONDS = 0.02
 EXPERIMENT = Experiment(
     name="kills",
     environments=[environment("bernoulli", means=[0.9, 0.8])],
@@ -47,7 +47,7 @@ EXPERIMENT = Experiment(
 @pytest.fixture
 def study(tmp_path, monkeypatch):
     """The file, and what it declares."""
-    monkeypatch.setattr(agenda, "TASK_SECONDS", agenda.TASK_SECONDS)  # the file changes it
+    monkeypatch.setattr(task_queue, "TASK_SECONDS", task_queue.TASK_SECONDS)  # the file changes it
     path = tmp_path / "study.py"
     path.write_text(STUDY)
     return path, find_experiment(str(path))

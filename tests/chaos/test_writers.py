@@ -12,11 +12,11 @@ import pytest
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, StoreError
+from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start, verify
-from bandits.scheduler import agenda
+from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
-from bandits.store.run_folder import RunFolder
 
 pytestmark = pytest.mark.usefixtures("small_parts")
 
@@ -145,7 +145,7 @@ def no_locks(monkeypatch):
 def test_of_two_writers_without_a_lock_the_later_goes_on(tmp_path, expected, no_locks):
     def second():
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(agenda, "MAX_ROWS", 20)  # cuts the work in other places
+            patch.setattr(task_queue, "MAX_ROWS", 20)  # cuts the work in other places
             resume(tmp_path / "r", SERIAL)
 
     with pytest.raises(StoreError, match="another process writes"):

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from bandits.ab_tests.methods import days_needed
-from bandits.ab_tests.traffic import Plan, equal_split, play
+from bandits.applications.ab_testing.methods import days_needed
+from bandits.applications.ab_testing.traffic import Plan, equal_split, play
 from bandits.cli.typed_numbers import read_rates, whole_number
 from bandits.errors import UsageError
 

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from bandits.choosing import Situation, verdict
+from bandits.applications.algorithm_selection import Situation, verdict
 
 SMALL = ("--visitors", 300, "--replications", 40, "--backend", "serial", "--quiet")
 

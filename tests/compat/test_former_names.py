@@ -16,7 +16,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bandits.former_names import ATTRIBUTES, CALLS, MOVED, RENAMED, located
+from bandits._compat import ATTRIBUTES, CALLS, MOVED, RENAMED, located
 
 NOT_KEPT = {
     "bandits.theory.simplex:solve",  # a kernel, which takes its arrays as one `Work`
@@ -41,7 +41,7 @@ def imported(name):
 def takes(thing, arguments: list[str]) -> bool:
     """Whether these arguments can be given by name, by position, and without those that had a default."""
     function = thing.__init__ if inspect.isclass(thing) else thing
-    is_wrapped = inspect.isfunction(function) and function.__globals__["__name__"] == "bandits.former_names"
+    is_wrapped = inspect.isfunction(function) and function.__globals__["__name__"] == "bandits._compat"
     how = inspect.getclosurevars(function).nonlocals["how"] if is_wrapped else {}
     if isinstance(how, str):
         thing, how = located(how), {}
@@ -82,16 +82,16 @@ def test_all_public_names_are_there_and_take_their_arguments():
 def test_all_entries_of_the_tables_lead_somewhere():
     for name in {*MOVED, *RENAMED, *CALLS, *ATTRIBUTES}:
         if module := imported(f"bandits.{name}"):
-            assert all(hasattr(module, former) for former in [*module.__all__, *RENAMED.get(name, ())])
+            assert all(hasattr(module, former) for former in [*getattr(module, "__all__", ()), *RENAMED.get(name, ())])
             assert all(located(f"{name}:{path}").__wrapped__ for path in CALLS.get(name, ()))
             assert all(located(today) for today in ATTRIBUTES.get(name, {}).values() if ":" in today)
             assert not hasattr(module, "never_there")
 
 
 def test_a_command_starts_without_adapters():
-    code = "import sys, bandits.cli; print(*sorted(name for name in sys.modules if 'former_names' in name))"
+    code = "import sys, bandits.cli; print(*sorted(name for name in sys.modules if 'bandits._compat' in name))"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert loaded.split() == ["bandits.former_names", "bandits.former_names.tables"]
+    assert loaded.split() == ["bandits._compat", "bandits._compat.moves", "bandits._compat.tables"]
 
 
 def test_a_kernel_can_use_a_former_name():

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import agent, environment, register_function, simulate
-from bandits.environments.functions.black_box import FUNCTIONS
+from bandits.environments.optimisation.black_box import FUNCTIONS
 from bandits.errors import BadParameter
 
 

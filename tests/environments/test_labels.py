@@ -8,7 +8,7 @@ import pytest
 from scipy.integrate import solve_ivp
 
 from bandits import Streams, agent, environment, simulate
-from bandits.environments.pools.labels import spring
+from bandits.environments.active_learning.labels import spring
 from bandits.errors import BadParameter
 
 

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Streams, agent, environment, load, simulate
+from bandits.analysis.plots import draw_messages, draw_regret, draw_spreading, kinds_for
 from bandits.errors import NotLogged
-from bandits.plots import draw_messages, draw_regret, draw_spreading, kinds_for
 from bandits.registry import lookup
 from bandits.runs import start, verify
 from bandits.runs.in_process import play_here
@@ -140,7 +140,7 @@ def test_a_run_says_itself_what_is_shared_outside_the_network(monkeypatch, recor
     assert log.cells[0].shares_outside_network is True
     log.cells[0] = dataclasses.replace(log.cells[0], shares_outside_network=recorded)
     if not registered:
-        monkeypatch.setattr("bandits.results.summaries.lookup", lambda kind, name: lookup(kind, "unheard_of"))
+        monkeypatch.setattr("bandits.analysis.results.summaries.lookup", lambda kind, name: lookup(kind, "unheard_of"))
     (panel,) = draw_messages(log).axes
     assert [line.get_label() for line in panel.lines] == [label]
     assert not panel.containers

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import agent, load
-from bandits.plots import draw, kinds_for
+from bandits.analysis.plots import draw, kinds_for
 from bandits.registry import lookup
 from bandits.runs import start
 

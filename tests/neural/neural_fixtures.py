@@ -85,7 +85,7 @@ def nothing_runs_apart():
 
     One of their own would import torch for every command; tests of the scheduler and in tests/chaos have it.
     """
-    from bandits.scheduler.apart import Apart
+    from bandits.scheduler.isolated_call import Apart
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Apart, "__call__", lambda self, what, function, *arguments: function(*arguments))
@@ -202,8 +202,8 @@ def in_brief():
 
     For tests that ask how trials compute, and not what comes out.
     """
-    from bandits.experiments.diffusion.constrained import study
-    from bandits.experiments.diffusion.models import recipes
+    from bandits.neural.methods.diffusion.constrained import study
+    from bandits.neural.methods.diffusion.models import recipes
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setitem(study.METHODS, "cop", (study.cop, {"iterations": 10}))
@@ -217,8 +217,8 @@ def in_brief():
 @pytest.fixture(scope="module")
 def few_images(in_brief):
     """The same, with 64 digits of MNIST to learn from."""
-    from bandits.experiments.diffusion.models import data
-    from bandits.experiments.representations.images import images
+    from bandits.neural.methods.diffusion.models import data
+    from bandits.neural.methods.representations.images import images
 
     whole = data.load_mnist()
     few = replace(whole, train=whole.train[:64], train_labels=whole.train_labels[:64])

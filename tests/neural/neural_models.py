@@ -6,11 +6,11 @@ import torch
 
 from bandits import trial
 from bandits.experiments.diffusion.constrained_series import METHOD_NAMES as ON_SERIES
-from bandits.experiments.diffusion.inverse.operators import Matrix
-from bandits.experiments.diffusion.models.analytic import GaussianEps, GMMEps, LinearCodec
-from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.experiments.diffusion.restoration_trials import RestoreMixture
 from bandits.experiments.diffusion.restore_images import RestoreDigits
+from bandits.neural.methods.diffusion.inverse.operators import Matrix
+from bandits.neural.methods.diffusion.models.analytic import GaussianEps, GMMEps, LinearCodec
+from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule, linear, scaled_linear
 

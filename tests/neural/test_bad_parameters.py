@@ -15,24 +15,24 @@ from neural_models import CODEC, SD, THREE, Y, mixture_eps, noise, standard_norm
 
 from bandits import trial
 from bandits.errors import BadParameter
-from bandits.experiments.diffusion.constrained import constraints as sets
-from bandits.experiments.diffusion.constrained.cop import cop
-from bandits.experiments.diffusion.constrained.cps import cps
-from bandits.experiments.diffusion.constrained.diff_time import diff_time
-from bandits.experiments.diffusion.constrained.gaussian_conditional import gaussian_conditional
-from bandits.experiments.diffusion.constrained.pdm import pdm
-from bandits.experiments.diffusion.constrained.projection import Constraints
-from bandits.experiments.diffusion.constrained.rejection import rejection
-from bandits.experiments.diffusion.constrained.unconstrained import unconstrained
-from bandits.experiments.diffusion.inverse.ddrm import ddrm
-from bandits.experiments.diffusion.inverse.gml_dps import gml_dps
-from bandits.experiments.diffusion.inverse.latent_dps import latent_dps
-from bandits.experiments.diffusion.inverse.mcg import mcg
-from bandits.experiments.diffusion.inverse.psld import psld
-from bandits.experiments.diffusion.inverse.stsl import stsl
-from bandits.experiments.diffusion.models.sampler import Diffusion
-from bandits.experiments.diffusion.models.series import SERIES, load_series
-from bandits.experiments.peft import digit_retraining, digit_tasks, linear_lora_ml, linear_tasks, shallow
+from bandits.neural.methods.diffusion.constrained import constraints as sets
+from bandits.neural.methods.diffusion.constrained.cop import cop
+from bandits.neural.methods.diffusion.constrained.cps import cps
+from bandits.neural.methods.diffusion.constrained.diff_time import diff_time
+from bandits.neural.methods.diffusion.constrained.gaussian_conditional import gaussian_conditional
+from bandits.neural.methods.diffusion.constrained.pdm import pdm
+from bandits.neural.methods.diffusion.constrained.projection import Constraints
+from bandits.neural.methods.diffusion.constrained.rejection import rejection
+from bandits.neural.methods.diffusion.constrained.unconstrained import unconstrained
+from bandits.neural.methods.diffusion.inverse.ddrm import ddrm
+from bandits.neural.methods.diffusion.inverse.gml_dps import gml_dps
+from bandits.neural.methods.diffusion.inverse.latent_dps import latent_dps
+from bandits.neural.methods.diffusion.inverse.mcg import mcg
+from bandits.neural.methods.diffusion.inverse.psld import psld
+from bandits.neural.methods.diffusion.inverse.stsl import stsl
+from bandits.neural.methods.diffusion.models.sampler import Diffusion
+from bandits.neural.methods.diffusion.models.series import SERIES, load_series
+from bandits.neural.methods.peft import digit_retraining, digit_tasks, linear_lora_ml, linear_tasks, shallow
 from bandits.registry import entries, lookup
 
 NUMBERS = ["a", None, True, [1.0], math.nan, math.inf, 10**400]

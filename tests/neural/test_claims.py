@@ -13,13 +13,13 @@ import pyarrow.parquet as pq
 import pytest
 
 from bandits import NeuralExperiment, load, trial
+from bandits.analysis.plots.trials.quality import draw_quality
+from bandits.analysis.results.trials.claims import Outcome, in_one_sentence, outcomes_of
+from bandits.analysis.statistics.comparison import Gain
 from bandits.errors import BadParameter
-from bandits.plots.trials.quality import draw_quality
-from bandits.plugins import load_plugin
-from bandits.results.trials.claims import Outcome, in_one_sentence, outcomes_of
+from bandits.io.plugins import load_plugin
+from bandits.io.store.parts import encode
 from bandits.runs import start, verify
-from bandits.statistics.comparison import Gain
-from bandits.store.parts import encode
 
 CURES = '''
 from bandits import register_trial

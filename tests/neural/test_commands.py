@@ -13,9 +13,9 @@ import pytest
 from neural_fixtures import TRIAL
 
 from bandits import load
+from bandits._text.installing import install_command
 from bandits.cli import neural_doctor as doctor
 from bandits.neural import devices
-from bandits.text.installing import install_command
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +85,7 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     refused = bandits("plot", run, "--kind", "overview", "--agents", "ucb1")
     assert refused.code == 2
     assert re.search("--kind overview .*--out", refused.err)
-    monkeypatch.setattr("bandits.plots.trials.overview.kept_by_task", lambda opened: {})
+    monkeypatch.setattr("bandits.analysis.plots.trials.overview.kept_by_task", lambda opened: {})
     assert bandits("plot", run, "--kind", "overview", "--out", tmp_path).out.strip().endswith("overview.png")
 
 

@@ -12,16 +12,16 @@ from neural_fixtures import no_models_but_in
 from neural_models import TRIALS, named
 
 from bandits import trial
-from bandits.bench.neural import BUSY_TARGET, measure_neural
-from bandits.experiments.diffusion.models.recipes import RECIPES
-from bandits.experiments.diffusion.models.sampler import Diffusion, play
+from bandits.cli.benchmark.neural import BUSY_TARGET, measure_neural
+from bandits.io.plugins import load_plugin
 from bandits.neural.errors import NumericalError
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.diffusion.models.recipes import RECIPES
+from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
 from bandits.neural.training.trained import trained
 from bandits.neural.trial_job import TrialJob
-from bandits.plugins import load_plugin
 
 GPU = "cuda"
 pytestmark = [

@@ -13,12 +13,12 @@ from tiny_pipelines import SCALED_LINEAR, diffusers, saved, tiny_3, tiny_pixels,
 
 from bandits import load as open_log
 from bandits.experiments.diffusion.edit_photographs import EditPhotographs
-from bandits.experiments.diffusion.flows.flow import Flow
 from bandits.experiments.diffusion.inverse_problems import EXPERIMENT as INVERSE_PROBLEMS
-from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
+from bandits.neural.methods.diffusion.flows.flow import Flow
+from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines import denoisers
 from bandits.neural.pipelines.pixels import PixelDiffusion

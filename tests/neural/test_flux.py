@@ -11,11 +11,11 @@ from neural_models import noise
 from tiny_pipelines import diffusers, text_encoder
 
 from bandits import load as open_log
-from bandits.experiments.diffusion.flows.flow import Flow
-from bandits.experiments.diffusion.flows.rf_inversion import rf_inversion
 from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
+from bandits.neural.methods.diffusion.flows.flow import Flow
+from bandits.neural.methods.diffusion.flows.rf_inversion import rf_inversion
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.flux import Flux, Prompt
 

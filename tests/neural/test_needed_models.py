@@ -15,14 +15,14 @@ from safetensors.torch import load_file, save_file
 import bandits
 from bandits import NeuralExperiment, load, trial
 from bandits.errors import UnknownName
+from bandits.io.plugins import load_plugin
+from bandits.io.store.parts import encode, facts_of
 from bandits.neural.cache import forget_models
 from bandits.neural.training.declared import Declared
 from bandits.neural.training.model_files import digest_of
-from bandits.plugins import load_plugin
 from bandits.registry import register_recipe
 from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings
-from bandits.store.parts import encode, facts_of
 
 pytestmark = pytest.mark.usefixtures("own_cache", "no_workers")
 
@@ -48,7 +48,7 @@ class Reconstruct:
         return [Training("ae16", self.model_seed, {"steps": 40, "width": 32})]
 
     def run(self, batch):
-        from bandits.experiments.diffusion.models.data import load_digits
+        from bandits.neural.methods.diffusion.models.data import load_digits
 
         codec = batch.trained("ae16", self.model_seed, steps=40, width=32)
         x = load_digits().test[list(batch.replications)]
@@ -137,7 +137,7 @@ def test_a_need_is_checked_without_torch(plugin):
 import sys
 sys.modules["torch"] = None  # an import raises
 from bandits import NeuralExperiment, trial
-from bandits.plugins import load_plugin
+from bandits.io.plugins import load_plugin
 load_plugin({str(path)!r})
 NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2).plan()
 """

@@ -14,14 +14,14 @@ from bandits import trial
 from bandits.experiments.attention import attention_regression
 from bandits.experiments.diffusion import reference_images
 from bandits.experiments.diffusion.constrained_series import METHOD_NAMES as ON_SERIES
-from bandits.experiments.diffusion.models.networks import EpsMLP
-from bandits.experiments.diffusion.models.recipes import RECIPES
 from bandits.experiments.diffusion.restoration_trials import OPERATORS, RestoreMixture
 from bandits.experiments.diffusion.restore_images import RestoreDigits
 from bandits.experiments.peft import meta_lora_digits, meta_lora_linear, meta_lora_shallow
 from bandits.experiments.representations import infonce_images, multitask_digits, multitask_directions
-from bandits.experiments.unlearning.methods import CLASSIFICATION, REGRESSION
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.diffusion.models.networks import EpsMLP
+from bandits.neural.methods.diffusion.models.recipes import RECIPES
+from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION
 from bandits.neural.noise import Noise
 from bandits.neural.training.trained import trained
 from bandits.neural.trial_job import TrialJob

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from bandits.errors import BadParameter
-from bandits.experiments.language import predictors
+from bandits.neural.methods.language import predictors
 from bandits.neural.pipelines import encoder
 
 pytest.importorskip("transformers", reason="transformers is not installed: the extra neural has it")

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from bandits import NeuralExperiment, load, trial
-from bandits.plots.trials import pictures
-from bandits.plugins import load_plugin
+from bandits.analysis.plots.trials import pictures
+from bandits.io.plugins import load_plugin
 from bandits.runs import start
 
 PAINTERS = """

@@ -20,6 +20,7 @@ from bandits import load, trial
 from bandits.errors import BadParameter
 from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
+from bandits.io.store.run_folder import RunFolder, facts_of
 from bandits.neural.batch import Batch
 from bandits.neural.cache import size_of
 from bandits.neural.errors import AdapterError
@@ -30,7 +31,6 @@ from bandits.neural.trial_job import TrialJob
 from bandits.registry import lookup
 from bandits.runs import start
 from bandits.scheduler import Settings
-from bandits.store.run_folder import RunFolder, facts_of
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 

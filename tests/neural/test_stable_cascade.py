@@ -13,10 +13,10 @@ from neural_models import noise
 from tiny_pipelines import diffusers, text_encoder, with_projection
 
 from bandits import load as open_log
-from bandits.experiments.diffusion.models.own_images import load_photographs
 from bandits.experiments.diffusion.style_photographs import StylePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
+from bandits.neural.methods.diffusion.models.own_images import load_photographs
 from bandits.neural.pipelines.stable_cascade import StableCascade
 from bandits.neural.pipelines.style_networks import previewer
 

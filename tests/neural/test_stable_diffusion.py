@@ -11,13 +11,13 @@ import pytest
 import torch
 from tiny_pipelines import SCALED_LINEAR, ddim, diffusers, text_encoder, tiny
 
-from bandits.experiments.diffusion.inverse.degradations import box_mask
-from bandits.experiments.diffusion.inverse.latent_dps import latent_dps
-from bandits.experiments.diffusion.inverse.operators import Inpainting, measure
-from bandits.experiments.diffusion.inverse.psld import psld
-from bandits.experiments.diffusion.inverse.stsl import stsl
-from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.neural.errors import AdapterError, NumericalError, WeightsNotFound
+from bandits.neural.methods.diffusion.inverse.degradations import box_mask
+from bandits.neural.methods.diffusion.inverse.latent_dps import latent_dps
+from bandits.neural.methods.diffusion.inverse.operators import Inpainting, measure
+from bandits.neural.methods.diffusion.inverse.psld import psld
+from bandits.neural.methods.diffusion.inverse.stsl import stsl
+from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import tweedie
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion

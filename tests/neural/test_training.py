@@ -14,12 +14,12 @@ import torch
 from safetensors.torch import load_file, save_file
 
 from bandits.errors import BadParameter, PlayError, UnknownName, UsageError
-from bandits.experiments.diffusion.models import codec_recipes, codecs, networks, recipes
-from bandits.experiments.diffusion.models.data import load_digits
-from bandits.experiments.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.batch import Batch
 from bandits.neural.errors import NumericalError, WeightsNotFound
 from bandits.neural.experiment import Training, TrainingCell
+from bandits.neural.methods.diffusion.models import codec_recipes, codecs, networks, recipes
+from bandits.neural.methods.diffusion.models.data import load_digits
+from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.training import loop
 from bandits.neural.training.declared import Declared, changed
 from bandits.neural.training.recipe import Draws, held_out_gate

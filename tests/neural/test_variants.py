@@ -12,17 +12,17 @@ import pyarrow.parquet as pq
 import pytest
 
 from bandits import NeuralExperiment, load, register_trial, trial
+from bandits._text.numbers import interval_note
+from bandits.analysis.plots.trials import gains
+from bandits.analysis.results.trials import summaries as trial_summaries
+from bandits.analysis.results.trials.variants import Values
+from bandits.analysis.statistics.comparison import Sample, compare_samples
+from bandits.analysis.statistics.crossed import crossed_mean
 from bandits.errors import BadParameter, NotLogged
-from bandits.plots.trials import gains
-from bandits.plugins import load_plugin
-from bandits.results.trials import summaries as trial_summaries
-from bandits.results.trials.variants import Values
+from bandits.io.plugins import load_plugin
+from bandits.io.store.parts import encode
 from bandits.runs import start
 from bandits.scheduler import Settings
-from bandits.statistics.comparison import Sample, compare_samples
-from bandits.statistics.crossed import crossed_mean
-from bandits.store.parts import encode
-from bandits.text.numbers import interval_note
 
 pytestmark = pytest.mark.usefixtures("no_workers")
 

@@ -17,22 +17,22 @@ import torch
 from neural_models import restore_plainly
 from torch.utils._python_dispatch import TorchDispatchMode
 
-from bandits.experiments.diffusion.constrained import constraints as sets
-from bandits.experiments.diffusion.constrained.cps import cps
-from bandits.experiments.diffusion.constrained.diff_time import diff_time
-from bandits.experiments.diffusion.constrained.pdm import pdm
-from bandits.experiments.diffusion.constrained.projection import Constraints
-from bandits.experiments.diffusion.constrained.unconstrained import unconstrained
-from bandits.experiments.diffusion.inverse.cosine_mixture import SHAPE
-from bandits.experiments.diffusion.inverse.degradations import box_mask, gaussian_kernel
-from bandits.experiments.diffusion.inverse.operators import AveragePool, Blur, Inpainting, Matrix
-from bandits.experiments.diffusion.inverse.restoration import LATENT, PIXEL, restore
-from bandits.experiments.diffusion.models import faults
-from bandits.experiments.diffusion.models import sampler as guidance
-from bandits.experiments.diffusion.models.codecs import Autoencoder
-from bandits.experiments.diffusion.models.networks import EpsMLP, EpsUNet
-from bandits.experiments.diffusion.models.sampler import Diffusion, play
 from bandits.neural.errors import NumericalError
+from bandits.neural.methods.diffusion.constrained import constraints as sets
+from bandits.neural.methods.diffusion.constrained.cps import cps
+from bandits.neural.methods.diffusion.constrained.diff_time import diff_time
+from bandits.neural.methods.diffusion.constrained.pdm import pdm
+from bandits.neural.methods.diffusion.constrained.projection import Constraints
+from bandits.neural.methods.diffusion.constrained.unconstrained import unconstrained
+from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE
+from bandits.neural.methods.diffusion.inverse.degradations import box_mask, gaussian_kernel
+from bandits.neural.methods.diffusion.inverse.operators import AveragePool, Blur, Inpainting, Matrix
+from bandits.neural.methods.diffusion.inverse.restoration import LATENT, PIXEL, restore
+from bandits.neural.methods.diffusion.models import faults
+from bandits.neural.methods.diffusion.models import sampler as guidance
+from bandits.neural.methods.diffusion.models.codecs import Autoencoder
+from bandits.neural.methods.diffusion.models.networks import EpsMLP, EpsUNet
+from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
 

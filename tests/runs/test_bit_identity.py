@@ -16,11 +16,11 @@ import pyarrow.parquet as pq
 import pytest
 
 from bandits import Experiment, agent, environment
+from bandits.io.store.run_folder import RunFolder, encode, facts_of
 from bandits.runs import resume, start, verify
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
-from bandits.store.run_folder import RunFolder, encode, facts_of
 
 EXPERIMENT = Experiment(
     name="identity",

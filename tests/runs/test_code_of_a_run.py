@@ -13,9 +13,9 @@ from textwrap import indent
 import pytest
 
 from bandits.errors import PluginError
-from bandits.plugins import load_plugin
-from bandits.plugins.sources import engine_digest, local_sources
-from bandits.plugins.user_code import definitions, user_code
+from bandits.io.plugins import load_plugin
+from bandits.io.plugins.sources import engine_digest, local_sources
+from bandits.io.plugins.user_code import definitions, user_code
 from bandits.registry import registered
 from bandits.runs import provenance
 
@@ -93,7 +93,7 @@ def test_every_source_of_the_package_counts_in_a_checkout_and_in_a_wheel(tmp_pat
 
 
 def test_an_edit_of_a_source_that_was_read_before_is_noticed(tmp_path, monkeypatch):
-    monkeypatch.setattr("bandits.plugins.sources._SETTLED", -(10**12))  # so that a new file counts as known, too
+    monkeypatch.setattr("bandits.io.plugins.sources._SETTLED", -(10**12))  # so that a new file counts as known, too
     source = tmp_path / "runs.py"
     source.write_text("1")
     before = engine_digest([str(tmp_path)])

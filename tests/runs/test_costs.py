@@ -76,7 +76,7 @@ def clock(monkeypatch):
     clock = SimpleNamespace(now=0.0)
     clock.process_time = lambda: clock.now
     monkeypatch.setattr(job, "time", clock)
-    monkeypatch.setattr("bandits.scheduler.apart.user_code", lambda: None)
+    monkeypatch.setattr("bandits.scheduler.isolated_call.user_code", lambda: None)
     return clock
 
 

@@ -65,7 +65,7 @@ def test_a_run_is_written_merged_resumed_and_verified_in_a_store(store, bandits)
 OUTLINES = """
 import json, sys
 from bandits import load
-from bandits.store.run_folder import RunFolder
+from bandits.io.store.run_folder import RunFolder
 
 RunFolder.read_part = None  # so that only outlines can be read
 log = load(sys.argv[1])

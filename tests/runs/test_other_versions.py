@@ -10,9 +10,9 @@ import pyarrow as pa
 import pytest
 
 from bandits import Experiment, agent, environment
-from bandits.results.cells import contradictions
+from bandits.analysis.results.cells import contradictions
 from bandits.runs import reopen
-from bandits.scheduler.apart import Apart
+from bandits.scheduler.isolated_call import Apart
 from bandits.simulation.specs import alike
 
 STUDY = """

@@ -13,13 +13,13 @@ import pytest
 from small_study import STUDY
 
 from bandits.errors import BackendLost, UsageError
+from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.scheduler import ray_backend
 from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task
-from bandits.store.run_folder import RunFolder
 from bandits.version import __version__
 
 

@@ -116,7 +116,7 @@ def test_sweeps_follow_one_another_to_every_combination():
     assert [spec.name for spec in swept.environments] == ["gaussian", "gaussian", "bernoulli"]
     cells = swept.cells()
     assert len(cells) == len({cell.key for cell in cells}) == 3 * 4
-    from bandits.results.log import Log
+    from bandits.analysis.results.log import Log
 
     table = Log.in_memory(pa.Table.from_pylist(*swept.describe(cells)), {}).parameters()
     assert table["environment.gap"].tolist()[::4] == [0.1, 0.2, None]

@@ -13,7 +13,7 @@ import numpy as np
 from torch import Tensor, nn
 
 from ...errors import UsageError, in_one_line
-from ...store.cache import write_whole
+from ...io.store.cache import write_whole
 from ..errors import WeightsNotFound
 
 __all__ = ["damaged", "digest_of", "locked", "read_facts", "read_tensors", "write_tensors"]

@@ -3,7 +3,7 @@
     model = trained("my_net", seed=1).model
 
 Weights lie under a key made of the recipe's code, the data, the settings and the seed: whoever asks for the same model
-gets it from there. The folder is `bandits.store.cache.cache_folder`; it holds safetensors and JSON, nothing else.
+gets it from there. The folder is `bandits.io.store.cache.cache_folder`; it holds safetensors and JSON, nothing else.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ import torch
 from torch import Tensor, nn
 
 from ...errors import PlayError
+from ...io.store.cache import cache_folder, write_whole
 from ...registry import lookup
-from ...store.cache import cache_folder, write_whole
 from ..devices import computing, deterministic
 from ..errors import WeightsNotFound
 from ..randomness import randomness_kept

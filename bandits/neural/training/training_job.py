@@ -10,11 +10,11 @@ from typing import ClassVar
 import pyarrow as pa
 
 from ...errors import BanditsError, PlayError
+from ...io.store.cache import cache_folder
+from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output
 from ...scheduler.replay import Replayed
-from ...store.cache import cache_folder
-from ...store.run_folder import SCHEMA
 from ..devices import describe, torch_device
 from ..trial_cells import TrainingCell
 from .declared import changed

@@ -7,11 +7,11 @@ import pytest
 import torch
 
 from bandits import trial
-from bandits.experiments.attention.contexts import draw_contexts, subspace
-from bandits.experiments.attention.controls import cross_validated, least_squares
-from bandits.experiments.attention.window import SoftmaxAttention, Window, projection_error
-from bandits.experiments.attention.window_theory import best_kappa, exponent, flattening, variance
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.attention.contexts import draw_contexts, subspace
+from bandits.neural.methods.attention.controls import cross_validated, least_squares
+from bandits.neural.methods.attention.window import SoftmaxAttention, Window, projection_error
+from bandits.neural.methods.attention.window_theory import best_kappa, exponent, flattening, variance
 from bandits.neural.noise import Noise
 from bandits.neural.trial_job import TrialJob
 

@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 import torch
 
-from bandits.experiments.diffusion.inverse.image_metrics import classifier_agreement
 from bandits.experiments.diffusion.inverse_problems import EXPERIMENT as ALL_METHODS
-from bandits.experiments.diffusion.models.data import load_digits
 from bandits.experiments.diffusion.restore_images import RestoreDigits
 from bandits.neural.batch import Batch
+from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
+from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.training.trained import trained
 
 

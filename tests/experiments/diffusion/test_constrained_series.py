@@ -6,10 +6,10 @@ import pytest
 import torch
 
 from bandits.experiments.diffusion import constrained_series
-from bandits.experiments.diffusion.constrained.study import METHODS, constraints_of, judge, pick_windows
 from bandits.experiments.diffusion.constrained_series import EXPERIMENT, ConstrainedSeries
-from bandits.experiments.diffusion.models.series import SERIES, load_series
 from bandits.neural.batch import Batch
+from bandits.neural.methods.diffusion.constrained.study import METHODS, constraints_of, judge, pick_windows
+from bandits.neural.methods.diffusion.models.series import SERIES, load_series
 from bandits.neural.noise import Noise
 
 CPU = torch.device("cpu")

@@ -19,16 +19,16 @@ from tiny_pipelines import diffusers
 
 from bandits import trial
 from bandits.errors import UsageError
-from bandits.experiments.diffusion.inverse import restoration
-from bandits.experiments.diffusion.inverse.restoration import photograph_operator
-from bandits.experiments.diffusion.models.data import PHOTOGRAPHS, photographs
-from bandits.experiments.diffusion.models.own_images import load_photographs
 from bandits.experiments.diffusion.photographs import LATENT, RestorePhotographs, on_photographs, weights_of
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
 from bandits.neural.cache import ModelCache
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.diffusion.inverse import restoration
+from bandits.neural.methods.diffusion.inverse.restoration import photograph_operator
+from bandits.neural.methods.diffusion.models.data import PHOTOGRAPHS, photographs
+from bandits.neural.methods.diffusion.models.own_images import load_photographs
 from bandits.neural.pipelines import pretrained
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 from bandits.neural.trial_job import TrialJob

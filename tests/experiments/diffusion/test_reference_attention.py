@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 import torch
 
-from bandits.experiments.diffusion.models.data import STYLES
-from bandits.experiments.diffusion.models.prompted import Prompt, PromptedFlow
-from bandits.experiments.diffusion.models.recipes import RECIPES
 from bandits.experiments.diffusion.reference_attention_study import CANDIDATES, TUNED
 from bandits.experiments.diffusion.reference_images import METHODS
-from bandits.experiments.diffusion.styles.aggregation import aggregate, together
+from bandits.neural.methods.diffusion.models.data import STYLES
+from bandits.neural.methods.diffusion.models.prompted import Prompt, PromptedFlow
+from bandits.neural.methods.diffusion.models.recipes import RECIPES
+from bandits.neural.methods.diffusion.styles.aggregation import aggregate, together
 from bandits.neural.training.recipe import Draws
 
 SHAPE, SIZE = (4, 4, 4), 70

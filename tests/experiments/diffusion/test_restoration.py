@@ -9,17 +9,8 @@ import pytest
 import torch
 from neural_models import noise
 
-from bandits.experiments.diffusion.inverse.cosine_mixture import SHAPE, CosineMixture
-from bandits.experiments.diffusion.inverse.dps import dps
-from bandits.experiments.diffusion.inverse.image_metrics import energy_distance, psnr, seen_and_hidden_error, ssim
-from bandits.experiments.diffusion.inverse.latent_dps import latent_dps
-from bandits.experiments.diffusion.inverse.operators import check_adjoint, measure
-from bandits.experiments.diffusion.inverse.restoration import Chains, operator_of
 from bandits.experiments.diffusion.inverse_problems import EXPERIMENT as ALL_METHODS
 from bandits.experiments.diffusion.inverse_problems import METHODS, OPERATORS
-from bandits.experiments.diffusion.models.analytic import GMMEps
-from bandits.experiments.diffusion.models.data import load_digits
-from bandits.experiments.diffusion.models.sampler import Restored
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.experiments.diffusion.restoration_arms import CURVE, tuned
 from bandits.experiments.diffusion.restoration_arms import METHODS as CONTENDERS
@@ -28,10 +19,19 @@ from bandits.experiments.diffusion.restoration_trials import RestoreMixture
 from bandits.experiments.diffusion.restoration_tuning import CHOICES
 from bandits.experiments.diffusion.restoration_tuning import EXPERIMENT as TUNING
 from bandits.experiments.diffusion.restore_images import RestoreDigits
-from bandits.experiments.diffusion.restorers import OWN, OWN_OPERATORS, TAKES, register_restorer
 from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
 from bandits.neural.errors import OperatorError
+from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE, CosineMixture
+from bandits.neural.methods.diffusion.inverse.dps import dps
+from bandits.neural.methods.diffusion.inverse.image_metrics import energy_distance, psnr, seen_and_hidden_error, ssim
+from bandits.neural.methods.diffusion.inverse.latent_dps import latent_dps
+from bandits.neural.methods.diffusion.inverse.operators import check_adjoint, measure
+from bandits.neural.methods.diffusion.inverse.restoration import Chains, operator_of
+from bandits.neural.methods.diffusion.models.analytic import GMMEps
+from bandits.neural.methods.diffusion.models.data import load_digits
+from bandits.neural.methods.diffusion.models.sampler import Restored
+from bandits.neural.methods.diffusion.restorers import OWN, OWN_OPERATORS, TAKES, register_restorer
 from bandits.neural.pipelines.schedule import scaled_linear
 
 pytestmark = pytest.mark.usefixtures("in_brief")

@@ -14,13 +14,13 @@ import torch
 from neural_models import written_day
 
 from bandits import trial
+from bandits._text.installing import install_command
 from bandits.errors import BadParameter, UsageError
-from bandits.experiments.diffusion.constrained import series_metrics
-from bandits.experiments.diffusion.constrained.constraints import mean, ohlc
-from bandits.experiments.diffusion.constrained.projection import Constraints
-from bandits.experiments.diffusion.models.series import SERIES, load_series
 from bandits.neural.errors import ShapeError
-from bandits.text.installing import install_command
+from bandits.neural.methods.diffusion.constrained import series_metrics
+from bandits.neural.methods.diffusion.constrained.constraints import mean, ohlc
+from bandits.neural.methods.diffusion.constrained.projection import Constraints
+from bandits.neural.methods.diffusion.models.series import SERIES, load_series
 
 
 @pytest.mark.parametrize("name", SERIES)
@@ -50,7 +50,7 @@ def test_prices_are_logarithms_relative_to_the_first_close():
 
 def test_parts_lie_a_window_apart_in_time(monkeypatch):
     """Rows that say their own number show which moments each part holds."""
-    from bandits.experiments.diffusion.models import series as module
+    from bandits.neural.methods.diffusion.models import series as module
 
     source = module._SOURCES["water_flow"]
     rows = torch.arange(1000, dtype=torch.float64).reshape(-1, 1).numpy()
@@ -79,7 +79,7 @@ def test_days_of_power_demand_are_read_in_the_order_of_the_file():
 
 
 def test_weeks_without_a_measurement_of_carbon_dioxide_are_gaps():
-    from bandits.experiments.diffusion.models.series import _read_co2
+    from bandits.neural.methods.diffusion.models.series import _read_co2
 
     rows, weeks = _read_co2()
     assert len(rows) == 2225

@@ -12,15 +12,15 @@ import torch
 
 from bandits import load, trial
 from bandits.errors import BadParameter, PlayError
-from bandits.experiments.language.anchored import anchored_loss, rare_tokens
-from bandits.experiments.language.counted_tables import Star, surprise_of_tables
-from bandits.experiments.language.exact_language import Language, anchored_bound, bound, sampled
-from bandits.experiments.language.masked_diffusion import earlier, hide, substitute, surprise, unmask
-from bandits.experiments.language.own_text import tokens_of
 from bandits.experiments.language.pretrained_language import _logits
-from bandits.experiments.language.texts import Pieces, RareWord, characters, manual
 from bandits.neural.errors import TokenError
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens
+from bandits.neural.methods.language.counted_tables import Star, surprise_of_tables
+from bandits.neural.methods.language.exact_language import Language, anchored_bound, bound, sampled
+from bandits.neural.methods.language.masked_diffusion import earlier, hide, substitute, surprise, unmask
+from bandits.neural.methods.language.own_text import tokens_of
+from bandits.neural.methods.language.texts import Pieces, RareWord, characters, manual
 from bandits.neural.noise import Noise
 from bandits.neural.trial_job import TrialJob
 from bandits.registry import lookup
@@ -203,7 +203,7 @@ def test_pairs_are_counted_row_by_row_where_there_are_many_tokens(monkeypatch):
     pieces = Pieces(characters(manual()[:5000]), 10, noise := Noise(0, [0, 1]))
     x = pieces.held_out(noise, 7)
     at_once = pieces.by_pairs(x)
-    monkeypatch.setattr("bandits.experiments.language.texts._AT_ONCE", 300)
+    monkeypatch.setattr("bandits.neural.methods.language.texts._AT_ONCE", 300)
     assert torch.equal(pieces.by_pairs(x), at_once)
 
 

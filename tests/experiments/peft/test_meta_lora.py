@@ -7,9 +7,9 @@ import json
 import pytest
 
 from bandits import load, trial
-from bandits.experiments.peft import digit_retraining
 from bandits.experiments.peft.meta_lora import EXPERIMENT
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.peft import digit_retraining
 from bandits.neural.trial_job import TrialJob
 
 SMALL = """

@@ -7,17 +7,17 @@ import torch
 
 from bandits import load, trial
 from bandits.errors import BadParameter, BanditsError
-from bandits.experiments.language.passages import Passages, cut, split
-from bandits.experiments.language.subjects import MODULES, subjects, texts_in
+from bandits.neural.methods.language.passages import Passages, cut, split
+from bandits.neural.methods.language.subjects import MODULES, subjects, texts_in
 from bandits.neural.noise import Noise
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
-from bandits.experiments.language.encoders import small_transformer, word_tokenizer
-from bandits.experiments.peft.dialogues import draw_speakers, questions, speakers
 from bandits.experiments.peft.meta_lora_text import METHODS, MetaLoraText
-from bandits.experiments.peft.reader_tasks import draw_readers
-from bandits.experiments.peft.readers import Readers
+from bandits.neural.methods.language.encoders import small_transformer, word_tokenizer
+from bandits.neural.methods.peft.dialogues import draw_speakers, questions, speakers
+from bandits.neural.methods.peft.reader_tasks import draw_readers
+from bandits.neural.methods.peft.readers import Readers
 
 TOKENS, LENGTH = 12, 4
 

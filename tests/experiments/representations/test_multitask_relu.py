@@ -8,8 +8,8 @@ import pytest
 import torch
 
 from bandits import trial
-from bandits.experiments.representations.multitask_relu import PENALTIES, alignment, learn_features, probe
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.representations.multitask_relu import PENALTIES, alignment, learn_features, probe
 from bandits.neural.noise import Noise
 from bandits.neural.trial_job import TrialJob
 

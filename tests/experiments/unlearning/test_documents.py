@@ -9,20 +9,20 @@ import torch
 
 from bandits import load
 from bandits.errors import BadParameter
-from bandits.experiments.language.predictors import Predictor, questions, small_model
-from bandits.experiments.unlearning.deletion import Deletion, Left, fresh, learn
-from bandits.experiments.unlearning.documents import forget_documents, windows
-from bandits.experiments.unlearning.methods import Method
-from bandits.experiments.unlearning.minnorm_og import output_gradients, simplify
-from bandits.experiments.unlearning.request import Labels, Request
 from bandits.experiments.unlearning.unlearning_text import UnlearningText
 from bandits.neural.errors import NumericalError
+from bandits.neural.methods.language.predictors import Predictor, questions, small_model
+from bandits.neural.methods.unlearning.deletion import Deletion, Left, fresh, learn
+from bandits.neural.methods.unlearning.documents import forget_documents, windows
+from bandits.neural.methods.unlearning.methods import Method
+from bandits.neural.methods.unlearning.minnorm_og import output_gradients, simplify
+from bandits.neural.methods.unlearning.request import Labels, Request
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
-from bandits.experiments.language.encoders import with_lora, word_tokenizer
+from bandits.neural.methods.language.encoders import with_lora, word_tokenizer
 
 TOKENS, LENGTH, MASK = 100, 8, 99
 

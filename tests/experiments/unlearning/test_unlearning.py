@@ -13,12 +13,12 @@ from torch import nn
 
 from bandits import load, trial
 from bandits.errors import BadParameter
-from bandits.experiments.unlearning import baselines, minnorm_og
-from bandits.experiments.unlearning.methods import METHODS, Method
-from bandits.experiments.unlearning.minnorm_og import output_gradients, simplify
-from bandits.experiments.unlearning.request import Labels, Numbers, Request, steps_before, unlearn
-from bandits.experiments.unlearning.resnet import ResNet
 from bandits.neural.experiment import TrialCell
+from bandits.neural.methods.unlearning import baselines, minnorm_og
+from bandits.neural.methods.unlearning.methods import METHODS, Method
+from bandits.neural.methods.unlearning.minnorm_og import output_gradients, simplify
+from bandits.neural.methods.unlearning.request import Labels, Numbers, Request, steps_before, unlearn
+from bandits.neural.methods.unlearning.resnet import ResNet
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
 from bandits.neural.trial_job import TrialJob

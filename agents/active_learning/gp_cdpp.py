@@ -1,0 +1,157 @@
+"""GP-CDPP (Nguyen and Nguyen, 2023): items that are probably errors, and not alike.
+
+A Gaussian process says how likely each unchecked item is to be an error. Its kernel compares the numbers x of two
+items, and how their groups, such as what a classifier takes them for, lie in the two main directions: means mu and
+covariances S.
+
+    K[i, j] = exp(-|x_i - x_j|^2 / (2 h^2)) exp(-(|mu_i - mu_j|^2 + |S_i - S_j|^2) / (2 g^2))
+
+Errors count as 100, right predictions and the items of finished patterns as -100. With the mean m and the covariance C
+that follow for unchecked items, and the mean before as the next prior, it takes items that make det L large:
+
+    L = theta C + (1 - theta) diag(v),    v = a + C (a (1 - a) (1 - 2 a)) / 2,    a = 1 / (1 + exp(-m))
+
+Differences from [1]: items are added one by one, without the swaps that follow there, and only linked errors that were
+found make a pattern finished.
+
+References:
+    [1] Nguyen and Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023. Code:
+        methods/gp_cdpp in https://github.com/nguyenngocbaocmt02/FPD.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from bandits.applications.active_learning.patterns import groups_of, links_between
+from bandits.numerics.arrays import zeros
+from bandits.numerics.correlations import positions_in_a_row
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from .._checks import check_at_least, check_within
+from ..stochastic._rewards import need_unit_interval
+
+__all__ = ["GPCDPP"]
+
+ERROR, FINISHED = 100.0, 10  # what an error counts, and how many linked ones finish a pattern
+SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
+
+
+@register_agent("gp_cdpp", source="Nguyen and Nguyen (2023)")
+class GPCDPP:
+    """Searches a pool for errors that are probable, and differ from each other.
+
+    The numbers of the items are `Problem.arm_values`, and their groups `Problem.arm_groups`. Ties go to a random item.
+
+    Args:
+        theta: How much it counts that items differ, from 0 to 1.
+        neighbours: How many items count as the nearest of each, when errors are linked.
+    """
+
+    knows_neighbours = True
+    leaves_out_arms = True
+    ignores_context = True
+    remembers = ()
+
+    def __init__(self, problem: Problem, streams: Streams, *, theta: float = 0.25, neighbours: int = 10) -> None:
+        check_within("theta", theta, "[0, 1]")
+        check_at_least("neighbours", neighbours, 1)
+        need_unit_interval(problem)
+        values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
+        x = np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1)
+        x = (x - x.mean(axis=0)) / np.where(x.std(axis=0) > 0, x.std(axis=0), 1.0)
+        self._kernel = _similarity(x)
+        if problem.arm_groups is not None and len(np.unique(problem.arm_groups)) > 1:
+            self._kernel = self._kernel * _similarity(_group_moments(x, problem.arm_groups))
+        self.theta, self._links = theta, links_between(x, neighbours)
+        self._problem, self._stream = problem, streams.ties
+        self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
+        self.used = zeros(streams.size)  # how many labels m counts: it moves once for all that came together
+        self._open: list[Any] = [None] * streams.size  # unchecked items, and L: made when they are needed
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Add an item to those that wait for their labels."""
+        luck = self._stream.uniforms(t, len(self.known))
+        size = self.known.shape[1]
+        away = np.zeros(self.known.shape, dtype=np.bool_)
+        if self._problem.absent is not None:
+            away |= self._problem.absent(t)
+        action = np.empty(size, dtype=np.int64)
+        for b in range(size):
+            if (self.known[:, b] != 0.0).sum() != self.used[b]:
+                self._learn(b)
+            score = self.mean[:, b].copy()  # of an item that was checked, and can be taken again
+            items, matrix = self._open[b] = self._open[b] or self._matrix(b)
+            if len(items) and not away[items, b].all():
+                waits = away[items, b]
+                score[:] = -np.inf
+                score[items] = _gains(matrix, waits)
+            score = np.where(away[:, b], -np.inf, score)
+            action[b] = np.where(score >= score.max() - 1e-9, luck[:, b], -1.0).argmax()
+        return action
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.learn_each(t, action, feedback.reward)
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        lanes = np.arange(action.size) if lanes is None else lanes
+        self.known[action, lanes] = np.where(reward > 0.5, 1.0, -1.0)
+
+    def _learn(self, b: int) -> None:
+        """Move the mean of unchecked items."""
+        checked, labels = self.known[:, b] != 0.0, ERROR * self.known[:, b]
+        for group in groups_of(self._links, self.known[:, b] > 0.0):
+            labels[group] = -ERROR if len(group) >= FINISHED else ERROR
+        weights = np.linalg.solve(self._checked(checked), (labels - self.mean[:, b])[checked])
+        self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)
+        self.used[b], self._open[b] = checked.sum(), None
+
+    def _checked(self, checked: Any) -> FloatArray:
+        return self._kernel[np.ix_(checked, checked)] + 1e-8 * np.eye(int(checked.sum()))
+
+    def _matrix(self, b: int) -> tuple[IntArray, FloatArray]:
+        """Unchecked items, and L for them."""
+        checked = self.known[:, b] != 0.0
+        across, m = self._kernel[np.ix_(checked, ~checked)], self.mean[~checked, b]
+        covariance = self._kernel[np.ix_(~checked, ~checked)]
+        if checked.any():
+            covariance = covariance - across.T @ np.linalg.solve(self._checked(checked), across)
+        a = 1 / (1 + np.exp(-np.clip(m, -500, 500)))
+        v = a + covariance @ (a * (1 - a) * (1 - 2 * a)) / 2
+        return np.flatnonzero(~checked), self.theta * covariance + (1 - self.theta) * np.diag(np.where(v > 0, v, a))
+
+
+def _gains(matrix: FloatArray, waits: Any) -> FloatArray:
+    """By how much each item multiplies the determinant of L among those that wait."""
+    if not waits.any():
+        return np.diag(matrix).copy()
+    across = matrix[waits]
+    among = across[:, waits] + 1e-10 * np.eye(int(waits.sum()))
+    gains: FloatArray = np.diag(matrix) - (across * np.linalg.solve(among, across)).sum(axis=0)
+    return gains
+
+
+def _similarity(points: FloatArray) -> FloatArray:
+    """A Gaussian kernel whose width follows from the mean distance."""
+    from scipy.spatial.distance import cdist
+
+    squares, n = cdist(points, points, "sqeuclidean"), len(points)
+    width = squares.sum() / max(n * (n - 1), 1) / (np.log(max(n - 1, 1) / SHARP) / 2)
+    kernel: FloatArray = np.exp(-squares / (2 * width)) if width > 0 else np.ones((n, n))
+    return kernel
+
+
+def _group_moments(x: FloatArray, groups: IntArray) -> FloatArray:
+    """Mean and covariance of each item's group in the two main directions, (K, 6)."""
+    centred = x - x.mean(axis=0)
+    main = centred @ np.linalg.svd(centred, full_matrices=False)[2][:2].T
+    out = np.empty((len(x), main.shape[1] * (1 + main.shape[1])))
+    for group in np.unique(groups):
+        mine = main[groups == group]
+        away = mine - mine.mean(axis=0)
+        out[groups == group] = np.append(mine.mean(axis=0), away.T @ away / len(mine))
+    return out

@@ -1,0 +1,121 @@
+"""Compatibility layer: import paths, names and arguments of released versions keep working.
+
+`moves` maps old import paths to today's modules. `tables` lists renamed names, arguments and attributes, which an
+import hook adds to a module as it is loaded; the modules themselves know nothing of them. The other files hold
+adapters for changed signatures, and are imported only when a program uses one.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from functools import reduce, wraps
+from importlib import import_module
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.util import find_spec
+from types import ModuleType
+from typing import Any
+
+from .moves import MOVED, current
+from .tables import ATTRIBUTES, CALLS, RENAMED, FormerCall
+
+__all__ = ["ATTRIBUTES", "CALLS", "MOVED", "RENAMED", "install", "located"]
+
+_MODULES = {f"bandits.{name}" for name in (*RENAMED, *CALLS, *ATTRIBUTES)}
+
+
+def install() -> None:
+    """Let Python ask this file first when it imports a module."""
+    sys.meta_path.insert(0, _Finder())
+
+
+def located(address: str) -> Any:
+    """What stands at ``module:name`` or ``module:Class.name``. A module that begins with a dot is one of adapters."""
+    module, _, path = address.partition(":")
+    home = import_module(module, __name__) if module.startswith(".") else import_module(f"bandits.{module}")
+    return reduce(getattr, path.split("."), home)
+
+
+class _Finder:
+    def find_spec(self, name: str, path: Sequence[str] | None, target: Any = None) -> ModuleSpec | None:
+        if not name.startswith("bandits."):
+            return None
+        if (today := f"bandits.{current(name.removeprefix('bandits.'))}") != name:
+            return ModuleSpec(name, _Alias(today)) if find_spec(today) else None
+        if name not in _MODULES:
+            return None
+        spec = PathFinder.find_spec(name, path) or ModuleSpec(name, None)
+        spec.loader = _Loader(name, spec.origin or "")
+        return spec
+
+
+class _Alias(Loader):
+    """Puts today's module in the place of the empty one that Python has made for an old path."""
+
+    def __init__(self, today: str) -> None:
+        self._today = today
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = today = import_module(self._today)
+        for name, value in list(vars(today).items()):  # else importing the module plots.draw would hide the function
+            if (below := sys.modules.get(f"{self._today}.{name}")) and below is not value:
+                sys.modules[f"{module.__name__}.{name}"] = below
+
+
+class _Loader(SourceFileLoader):
+    """Runs a module's file, if it still has one, and adds what the tables say."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        if self.path:
+            super().exec_module(module)
+        short = self.name.removeprefix("bandits.")
+        for path, former in CALLS.get(short, {}).items():
+            kind, _, name = path.rpartition(".")
+            if name in vars(owner := getattr(module, kind) if kind else module):  # or else it has a former name, too
+                setattr(owner, name, _with_former_calls(getattr(owner, name), former))
+        for path, today in ATTRIBUTES.get(short, {}).items():
+            kind, _, name = path.partition(".")
+            setattr(getattr(module, kind), name, _attribute(today))
+        if short in RENAMED:
+            _add_names(module, short)
+
+
+def _add_names(module: ModuleType, short: str) -> None:
+    renamed = RENAMED[short]
+
+    def look_up(name: str) -> Any:
+        if name not in renamed:
+            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
+        value = located(renamed[name])
+        if former := CALLS.get(short, {}).get(name):
+            value = vars(module)[name] = _with_former_calls(value, former)
+            value.__module__, value.__qualname__ = module.__name__, name  # where pickle finds it
+        return value
+
+    vars(module).update(__getattr__=look_up, __all__=[*dict.fromkeys([*getattr(module, "__all__", ()), *renamed])])
+
+
+def _with_former_calls(function: Callable[..., Any], former: FormerCall) -> Any:
+    """The same function. Only a call that does not fit it is read as one of version 0.1.0."""
+    how, position, types = former if isinstance(former, tuple) else (former, sys.maxsize, "")
+
+    @wraps(function)
+    def call(*values: Any, **named: Any) -> Any:
+        if len(values) <= position or type(values[position]).__name__ not in types.split():
+            try:
+                return function(*values, **named)
+            except TypeError as error:
+                if error.__traceback__ and error.__traceback__.tb_next:  # the arguments did fit: it comes from inside
+                    raise
+        if isinstance(how, str):
+            return located(how)(*values, **named)
+        return function(*values, **{how.get(name, name): value for name, value in named.items()})
+
+    return call
+
+
+def _attribute(today: str) -> property:
+    if ":" in today:
+        return property(lambda self: located(today)(self))
+    return property(lambda self: getattr(self, today), lambda self, value: setattr(self, today, value))

@@ -1,0 +1,70 @@
+"""Import paths of released versions, and today's: an old path gives the same module object as the new one."""
+
+from __future__ import annotations
+
+__all__ = ["MOVED", "current"]
+
+
+def _from(old: str, new: str, names: str = "", **renamed: str) -> dict[str, str]:
+    """Moves out of one package into another: of modules that keep their names, and of renamed ones."""
+    pairs = {name: name for name in names.split()} | renamed
+    return {f"{old}.{was}".lstrip("."): f"{new}.{now}" for was, now in pairs.items()}
+
+
+_SETTINGS = {"populations": "multi_agent", "lists": "combinatorial", "budgets": "knapsacks", "pools": "active_learning"}
+_METHODS = {
+    "attention": "contexts controls patients prompts window window_theory",
+    "diffusion": "constrained flows inverse models restorers styles",
+    "language": "anchored counted_tables encoders exact_language learning masked_diffusion own_text passages "
+    "predictors subjects texts transformer",
+    "peft": "dialogues digit_retraining digit_tasks linear_lora_ml linear_tasks reader_tasks readers shallow",
+    "representations": "clusters exact_infonce images infonce multitask_relu",
+    "unlearning": "baselines colours deletion documents exact methods minnorm_og own_images request resnet "
+    "tuned_parameters",
+}
+
+MOVED = {  # without "bandits."; a key is today's path of the package that held the module, then the module's old name
+    "ab_tests": "applications.ab_testing",
+    "bench": "cli.benchmark",
+    "choosing": "applications.algorithm_selection",
+    "click_logs": "applications.offline_evaluation",
+    "former_names": "_compat",
+    "labelling": "applications.active_learning",
+    "live": "applications.serving",
+    "lower_bounds": "theory.instance_bound",
+    "searching": "applications.tuning",
+    "text": "_text",
+    **_from("", "analysis", "plots report results statistics"),
+    **_from("", "io", "plugins store tables"),
+    **_from("agents", "agents", **_SETTINGS),
+    **_from("environments", "environments", **_SETTINGS, functions="optimisation"),
+    "environments.side_observations._sight": "environments.side_observations._feedback_graph",
+    **{
+        old: new
+        for topic, names in _METHODS.items()
+        for old, new in _from(f"experiments.{topic}", f"neural.methods.{topic}", names).items()
+    },
+    "neural.methods.diffusion.models.recipe_table": "experiments.diffusion.recipe_table",
+    "neural.training.weights": "io.store.cache",
+    "cli.neural_bench": "cli.benchmark.neural",
+    "numerics.number_files": "io.tables.number_files",
+    "runs.tuning": "applications.tuning.trials",
+    **_from("analysis.plots", "analysis.plots.trials", "gains pictures quality"),
+    **_from("analysis.results", "analysis.results.trials", "claims", arms="variants"),
+    **_from("analysis.results", "analysis.results.trials", trial_records="records", trial_summaries="summaries"),
+    **_from("scheduler", "scheduler", agenda="task_queue", apart="isolated_call"),
+    **_from("simulation", "simulation", answers="identification", referee="validation"),
+    **_from("simulation", "simulation.delays", arrivals="schedule", late="agent", post="queues"),
+    **_from("simulation", "simulation.delays", reminder="round_state", renewal="arm_reset", withheld="masked_update"),
+    **_from("simulation", "simulation.wrappers", foreign="external_agent", foreign_optimiser="external_optimiser"),
+    **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
+}
+
+
+def current(name: str) -> str:
+    """Today's path of a module, without "bandits.". A package takes all modules below it along."""
+    path = ""
+    for part in name.split("."):
+        path = f"{path}.{part}" if path else part
+        path = MOVED.get(path, path)
+    return path

@@ -1,0 +1,55 @@
+"""Adapters for reading logs, and for the report."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from types import SimpleNamespace
+from typing import Any
+
+from .._text.html import Html
+from .._text.numbers import number
+from ..analysis.report import document, page
+from ..analysis.results.identification import answer_tables, answering, answers
+
+
+def apart(log: Any, summary: Any) -> Any:
+    cells = [facts.cell for facts in answering(log)]
+    return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]
+
+
+def as_text(table: Any) -> str:
+    return str(table)
+
+
+def _facts(cell: str) -> SimpleNamespace:
+    """What a reader must know of a cell with one seed and a full log."""
+    source = SimpleNamespace(cell=cell, offset=0)
+    return SimpleNamespace(cell=cell, sources=[source], block=1, agent=f"cell {cell}", environment="its environment")
+
+
+def tables(self: Any, cell: str, columns: Sequence[str] | None = None) -> Any:
+    return self.tables(_facts(cell), columns)
+
+
+def has(self: Any, cell: str, column: str) -> Any:
+    return self.has(_facts(cell), column)
+
+
+def build_page(
+    opened: Any, facts: Mapping[str, Any], place: str, figures: Mapping[str, str], lacking: Sequence[str]
+) -> Html:
+    """Facts and place are read from the folder of the log."""
+    return page.build_page(opened, opened.summary(), opened, figures, lacking)
+
+
+def trouble(opened: Any, facts: Mapping[str, Any]) -> list[Html]:
+    return document.trouble(facts, opened.damaged)
+
+
+def drawings(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
+    pictures = document.images(figures, lacking)
+    return [document.section("More figures", *pictures)] if pictures else []
+
+
+def took(facts: Mapping[str, Any]) -> str:
+    return f" in {number(facts['wall_s'], 3)} s" if facts.get("wall_s") else ""

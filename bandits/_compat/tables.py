@@ -1,0 +1,238 @@
+"""Names, arguments and attributes of released versions, and today's.
+
+Modules are named by today's paths, without "bandits.". An address is ``module:name``; ``.module:name`` is an adapter in
+this folder.
+"""
+
+from __future__ import annotations
+
+from .moves import MOVED
+
+__all__ = ["ATTRIBUTES", "CALLS", "MOVED", "RENAMED", "FormerCall"]
+
+
+def _in(module: str, names: str = "", **renamed: str) -> dict[str, str]:
+    """Addresses in one module: of names that have stayed, and of those that were renamed."""
+    return {old: f"{module}:{new}" for old, new in ({name: name for name in names.split()} | renamed).items()}
+
+
+_PIPELINES = {
+    "flux": "Flux",
+    "pixels": "PixelDiffusion",
+    "stable_diffusion": "StableDiffusion",
+    "stable_diffusion_3": "StableDiffusion3",
+    "stable_diffusion_xl": "StableDiffusionXL",
+}
+RENAMED = {  # by the module that had them: names that live elsewhere, and their addresses
+    "applications.ab_testing.methods": _in("applications.ab_testing.methods", Outcome="Performance"),
+    "cli.ab_test": _in("applications.ab_testing.planning", describe_methods="forecast_of")
+    | _in(".studies", "print_methods"),
+    "cli.bench": _in("cli.benchmark.rounds", "measure median_nanoseconds one_batch print_bench")
+    | _in("cli.benchmark.workloads", "WORKLOADS")
+    | _in(".studies", "Workload"),
+    "cli.bound": _in(".studies", "describe_bound print_bound read_means read_sigma"),
+    "cli.choose": _in("applications.algorithm_selection", "Situation verdict")
+    | _in(".studies", "describe_choice print_choice"),
+    "cli.clicks": _in("applications.offline_evaluation.policies", "rate_policies")
+    | _in(".studies", "ClickStudy conclusions describe_clicks print_clicks"),
+    "cli.neural_compare": _in("cli.neural_compare", print_answer="print_claim"),
+    "cli.options": _in("cli.results", "Column SkipDamaged", RunPlaces="RunPaths")
+    | _in("cli.options", RunPlace="RunPath")
+    | _in("cli.runs", "Moved Stopping")
+    | _in("cli.signatures", grouped="for_typer")
+    | _in(".commands", "Alpha GpusPerJob Margin MaxReplications NameOrFile NewFigure NewTable OnlyAgents")
+    | _in(".commands", "OnlyEnvironments RayAddress TaskTimeout UntilSeparated WithReport"),
+    "cli.printing": _in(".commands", "as_records conclude played say_left_out"),
+    "cli.requests": _in(".commands", "adjust choose_agents load_plugins read_agents")
+    | _in("cli.agent_names", "choose_trials")
+    | _in("cli.experiments", "find_experiment parse_assignment refuse_for_neural with_changes"),
+    "cli.runs": _in(".commands", "tune"),
+    "cli.tables": _in("cli.tables", print_any_summary="print_summary") | _in(".commands", "print_entries"),
+    "cli.tools": _in(".commands", "abtest bench bound choose clicks list_") | _in("cli.installation", "doctor"),
+    "cli.typed_numbers": _in("cli.signatures", with_whole_numbers="for_typer"),
+    "errors": _in("errors", place_in="location_in", place_of="location_of", with_place="with_location"),
+    "neural.methods.language.texts": _in(".with_torch", "Manual"),
+    "neural.methods.unlearning.request": _in("neural.methods.unlearning.request", Answers="Readout"),
+    "neural.devices": _in(".neural", "memory_limit"),
+    "neural.listeners": _in("neural.listeners", Telling="Listeners"),
+    **{
+        f"neural.pipelines.{family}": _in(f"neural.pipelines.{family}", load=f"{kind}.load", look_at=f"{kind}.look_at")
+        for family, kind in _PIPELINES.items()
+    },
+    "neural.pipelines.denoisers": _in(".neural", "load_flow") | _in(".with_torch", "ADAPTERS"),
+    "neural.pipelines.encoder": _in("neural.pipelines.encoder", look_at="digest_of") | _in(".neural", "find_encoder"),
+    "neural.pipelines.flow_pipeline": _in(".with_torch", "FlowPipeline"),
+    "neural.pipelines.folder": _in(".neural", "family_of nothing_at"),
+    "neural.pipelines.pretrained": _in("neural.pipelines.pretrained", place_of="location_of")
+    | _in("neural.pipelines.folder", "Pipeline")
+    | _in(".neural", "expect_family"),
+    "neural.training.declared": _in(".neural", "with_changes"),
+    "neural.training.loop": _in("neural.training.model_files", "digest_of")
+    | _in("neural.training.trained", "Trained code_of kept_tensor obtain", content_key="_content_key")
+    | _in(".neural", "is_kept place_of"),
+    "neural.training.trained": _in(".neural", "recipe_of"),
+    "io.store.cache": _in("neural.pipelines.folder", "expect"),
+    "numerics.kernels": _in("numerics.kernels", place="unsigned"),
+    "analysis.plots.answer": _in("analysis.plots.trials.overview", draw_answer="draw_overview"),
+    "analysis.plots.bands": _in("analysis.plots.bands", draw_band="_draw_band"),
+    "analysis.plots.files": _in("analysis.plots.files", save_answer="save_overview"),
+    "analysis.plots.theory": _in("analysis.plots.theory", BOUND_DASHES="_DASHES"),
+    "analysis.plots.trials": _in("analysis.plots.trials.steps", "draw_steps"),
+    "io.plugins.trust": _in("io.plugins.trust", seal="signature"),
+    "analysis.report.page": _in("analysis.report.again", "again")
+    | _in("analysis.report.document", "as_list document images section trouble")
+    | _in(".results", "drawings took"),
+    "analysis.results.trials.variants": _in("analysis.results.trials.variants", Arm="Variant", arms_of="variants_of"),
+    "analysis.results.cells": _in("analysis.results.several_runs", told_apart="as_one_run"),
+    "analysis.results.trials.claims": _in("analysis.results.trials.claims", Answer="Outcome", answers="outcomes_of"),
+    "analysis.results.families": _in("analysis.results.families", Place="Point"),
+    "analysis.results.identification": _in(".results", "apart"),
+    "analysis.results.tables": _in("_text.tables", "TextTable") | _in(".results", "as_text"),
+    "runs.declarations": _in(".playing", "jobs_of"),
+    "runs.verify": _in(".playing", "plays_alike"),
+    "scheduler.backends": _in(".playing", "Backend PoolBackend SerialBackend")
+    | _in("scheduler.tasks", "Result", execute="Task.execute"),
+    "scheduler.calls": _in("scheduler.calls", answer="Call.execute", hearing="collected_warnings"),
+    "scheduler.crew": _in("scheduler.worker", Crew="IdleWorkers"),
+    "scheduler.jobs": _in("scheduler.jobs", CellJob="Job"),
+    "scheduler.news": _in("scheduler.run_jobs", telling="_explaining_waits"),
+    "scheduler.ray_address": _in(".playing", "reach_ray"),
+    "scheduler.run_jobs": _in("scheduler.run_jobs", WorkDone="Outcome")
+    | _in("scheduler.processes", "terminate_as_interrupt")
+    | _in(".playing", "choose_backend"),
+    "scheduler.tasks": _in("scheduler.tasks", execute="Task.execute"),
+    "scheduler.time_limit": _in("scheduler.worker", ended_after="_ended_after"),
+    "simulation.cell": _in("simulation.pairing", told="problem_for"),
+    "simulation.wrappers.shuffled_arms": _in("simulation.wrappers.shuffled_arms", told_apart="why_not_shuffled"),
+    "io.store.checksums": _in("io.store.checksums", seal="with_checksum", unseal="verified"),
+    "_text.comparisons": _in("_text.comparisons", answer_line="claim_line"),
+    "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED"),
+    "theory.simplex_batch": _in(".theory", "solve_lanes"),
+}
+
+FormerCall = dict[str, str] | str | tuple[str, int, str]
+"""Today's names of the arguments that were renamed, or else the address of an adapter that takes the former ones.
+
+If a former call may fit today's function, too, a position and the names of the types that it had follow the address.
+"""
+
+_ARMS, _GIVEN, _OUTPUT, _PATH = {"arms": "variants"}, {"given": "parameters"}, {"found": "output"}, {"place": "path"}
+CALLS: dict[
+    str, dict[str, FormerCall]
+] = {  # by the module that offers the function, or defines the class; never a kernel
+    "applications.algorithm_selection": {"Situation.__init__": {"every": "batch_every"}},
+    "cli.choose": {"verdict": {"answer": "ranking"}},
+    "cli.clicks": {"rate_policies": {"opened": "log"}},
+    "cli.benchmark.neural": {"print_neural_bench": {"found": "measured"}},
+    "cli.neural_compare": {"print_answer": {"found": "comparisons"}, "print_separated": {"found": "comparisons"}},
+    "cli.options": {
+        "Changes.__init__": (".commands:changes", 1, "int NoneType"),
+        "TrialChanges.__init__": (".commands:changes", 1, "int NoneType"),
+    },
+    "cli.requests": {"choose_trials": {"only": "lists"}},
+    "cli.results": {
+        "compare": (".commands:compare", 1, "int NoneType"),
+        "export": (".commands:export", 1, "str NoneType"),
+        "plot": (".commands:plot", 1, "list tuple"),
+        "report": (".commands:report", 0, "str"),
+        "show": (".commands:show", 1, "int NoneType"),
+        "watch": {"place": "run"},
+    },
+    "cli.runs": {
+        "Stopping.check": ".commands:check_stopping",
+        **_in(".commands", "resume run verify"),
+    },
+    "cli.tables": {"print_comparisons": {"found": "comparisons"}},
+    "cli.watch": {"look": {"place": "run"}, "watch": {"place": "run"}},
+    "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
+    "environments.side_observations._feedback_graph": {"resolve": _GIVEN},
+    "neural.methods.attention.controls": {
+        "cross_validated": {"found": "context"},
+        "least_squares": {"found": "context"},
+    },
+    "neural.methods.diffusion.models.own_images": {
+        "load_photographs": {"place": "location"},
+        "pictures": {"place": "location"},
+    },
+    "neural.methods.language.anchored": {"anchored_loss": ".neural:anchored_loss"},
+    "neural.methods.language.subjects": {"digest_of_text": {"folder": "location"}},
+    "neural.methods.unlearning.colours": {"fit": {"answers": "readout"}},
+    "neural.methods.unlearning.deletion": {"learn": {"answers": "readout"}},
+    "neural.methods.unlearning.request": {
+        "Request.__init__": {"answers": "readout"},
+        **{f"{kind}.{name}": _OUTPUT for kind in ("Labels", "Numbers", "Readout") for name in ("loss", "outputs")},
+        **{f"Labels.{name}": _OUTPUT for name in ("divergence", "log_likelihood", "log_probabilities")},
+    },
+    "neural.checkpoints": {"Checkpoint.__init__": {"count": "size"}},
+    "neural.pipelines.encoder": {"load": ".neural:load_encoder"},
+    "neural.pipelines.folder": {**_in(".neural", "check_parts open_pipeline")},
+    "neural.pipelines.stable_diffusion": {"load": {"folder": "model"}},
+    "io.store.cache": {"expect": {"found": "digest", "weights": "expected"}},
+    "analysis.plots.panels": {"Grid.__init__": {"said": "caption"}},
+    "io.plugins.trust": {"load_plugins_of": {"place": "run_path"}},
+    "analysis.report.again": {"commands": _PATH},
+    "analysis.report.page": {
+        "again": _PATH,
+        "build_page": (".results:build_page", 1, "dict"),
+        "trouble": (".results:trouble", 1, "dict"),
+    },
+    "analysis.report.trials": {"build_neural_page": _PATH},
+    "analysis.results.trials.variants": {"parameter": {"arm": "variant"}, "references": _ARMS},
+    "analysis.results.trials.claims": {
+        "answers": {"found": "comparisons"},
+        "by_task": _ARMS,
+        "in_one_sentence": {"found": "outcomes"},
+        "method_of": {"arm": "variant"},
+        "representatives": _ARMS,
+    },
+    "analysis.results.families": {"Families.__init__": {"places": "points"}},
+    "analysis.results.identification": {"answer_tables": {"found": "table"}},
+    "analysis.results.reader": {
+        "Reader.has": (".results:has", 1, "str"),
+        "Reader.tables": (".results:tables", 1, "str"),
+    },
+    "analysis.results.trials.summaries": {"direction": _ARMS, "ranked": _ARMS},
+    "scheduler.backends": {"execute": {"task": "self"}},
+    "scheduler.calls": {"answer": {"call": "self"}},
+    "scheduler.run_jobs": {"Outcome.__init__": (".playing:work_done", 3, "dict")},
+    "scheduler.tasks": {"execute": {"task": "self"}},
+    "scheduler.worker": {"execute_in_time": {"order": "work"}, "Worker.send": {"order": "work"}},
+    "simulation.job": {"SimulationJob.run": {"told": "progress"}},
+    "simulation.loop": {"play": {"told": "at_checkpoint"}},
+    "simulation.wrappers.shuffled_arms": {"Shuffled.__init__": (".playing:shuffled", 3, "ndarray")},
+    "io.store.parts": {"Rows.__init__": {"sealed": "checksummed"}},
+    "io.tables.files": {"with_digest": _GIVEN},
+}
+
+ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter that gets the object and gives the value
+    "applications.ab_testing.methods": {"Performance.as_row": ".studies:as_row"},
+    "cli.benchmark.workloads": {"Workload.n_learners": ".studies:n_learners"},
+    "applications.algorithm_selection": {"Situation.every": "batch_every", "Situation.problems": ".studies:problems"},
+    "cli.options": {
+        "Changes.agent": ".commands:added",
+        "Changes.given": "typed",
+        "TrialChanges.only": ".commands:only",
+    },
+    "cli.runs": {"Moved.given": "paths"},
+    "neural.methods.language.texts": {"Pieces.letters": ".neural:letters", "RareWord.letters": ".neural:letters"},
+    "neural.methods.language.transformer": {"Blocks.places": "positions"},
+    "neural.methods.unlearning.deletion": {"Deletion.answers": "readout"},
+    "neural.methods.unlearning.request": {"Request.answers": "readout"},
+    "neural.pipelines.flux": {"Flux.transformer": ".neural:transformer"},
+    "neural.pipelines.stable_diffusion_3": {"StableDiffusion3.transformer": ".neural:transformer"},
+    "analysis.plots.panels": {"Grid.said": "caption"},
+    "analysis.results.families": {"Families.places": "points"},
+    "analysis.results.reader": {"Reader.blocks": "arrays"},
+    "scheduler.task_queue": {"Agenda.measured": ".playing:measured"},
+    "scheduler.jobs": {"Job.news": "progress_note"},
+    "scheduler.ray_backend": {"RayBackend.name": ".playing:ray_name"},
+    "scheduler.run_jobs": {"Outcome.done": ".playing:done", "Outcome.seconds": ".playing:seconds"},
+    "scheduler.tasks": {"Task.place": "key"},
+    "scheduler.worker": {
+        "Worker.answer": ".playing:answer",
+        "Worker.begin": "send",
+        "Worker.busy": ".playing:busy",
+        "Worker.result": ".playing:result",
+    },
+    "io.store.parts": {"Rows.sealed": "checksummed"},
+}

@@ -1,0 +1,1 @@
+"""Analysis of regret logs: summaries, significance tests, figures and the HTML report."""

@@ -1,0 +1,47 @@
+"""Draw figures from logs.
+
+    from bandits.analysis.plots import draw, save
+    save("results/run", kind="ratio", out="ratio.pdf", style="publication")
+    draw(load("results/run"), "difference", reference="kl_ucb")      # a matplotlib figure
+
+Each kind of figure is a function ``draw(log, *, agents, environments, ...) -> Figure`` in a file of `kinds`. Its other
+keyword arguments are the options of that kind. It raises `NotLogged` if the run did not record what it draws. `panels`
+makes one panel per environment and the legend, `bands` lines with bands, `heights` the range of the axis, and `style`
+colours, dashes and fonts. `draw_indices` needs no log: it plays once, and draws what an index policy believes.
+"""
+
+from __future__ import annotations
+
+from .draw import KINDS, draw, kinds_for
+from .files import as_svg, save, save_regret
+from .indices import draw_indices
+from .kinds.against import draw_against
+from .kinds.allocation import draw_allocation
+from .kinds.cost import draw_cost
+from .kinds.difference import draw_difference
+from .kinds.distribution import draw_distribution
+from .kinds.messages import draw_messages
+from .kinds.ratio import draw_ratio
+from .kinds.regret import draw_regret
+from .kinds.spreading import draw_spreading
+from .style import using
+
+__all__ = [
+    "KINDS",
+    "as_svg",
+    "draw",
+    "draw_against",
+    "draw_allocation",
+    "draw_cost",
+    "draw_difference",
+    "draw_distribution",
+    "draw_indices",
+    "draw_messages",
+    "draw_ratio",
+    "draw_regret",
+    "draw_spreading",
+    "kinds_for",
+    "save",
+    "save_regret",
+    "using",
+]

@@ -1,0 +1,208 @@
+"""Figures as files: the same log gives the same bytes."""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from ...errors import BadParameter, NotLogged, RunFolderError, UsageError
+from ..results.log import Log, load_regret
+from ..results.trial_log import NeuralLog
+from .draw import draw, kinds_for, taken
+from .style import STYLES, using
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["Saved", "as_svg", "save", "save_kinds", "save_overview", "save_regret"]
+
+_DPI = {"default": 150, "publication": 300}  # of PNG files, and of pictures of bands inside the others
+
+
+@dataclass(frozen=True)
+class Saved:
+    """A figure's file, and what it shows in words: for publications, its caption."""
+
+    path: Path
+    caption: str
+
+
+def as_svg(figure: Figure, dpi: int = 150) -> str:
+    """SVG of a figure, coordinates to a hundredth of a point: half the size, and no eye sees it."""
+    from matplotlib import rc_context
+    from matplotlib.backends.backend_svg import FigureCanvasSVG
+
+    FigureCanvasSVG(figure)  # measures text as it is in the file, and not in pixels: labels would be cut off
+    _lay_out(figure, 72)
+    text = io.StringIO()
+    metadata = {"Date": None, "Creator": "bandits", "Title": str(figure.get_label())}
+    salt = STYLES["default"].rc["svg.hashsalt"]
+    with rc_context({"svg.hashsalt": salt, "image.composite_image": False}):  # nor are pictures of an axis made one
+        figure.savefig(text, format="svg", metadata=metadata, dpi=dpi)
+    return re.sub(r' d="[^"]*"', lambda path: re.sub(r"(\.\d\d)\d+", r"\1", path[0]), text.getvalue())
+
+
+def _lay_out(figure: Figure, dpi: int) -> None:
+    """Lay the figure out, for a file of this resolution: else savefig would draw the whole figure twice."""
+    if (engine := figure.get_layout_engine()) is not None:
+        figure.set_dpi(dpi)
+        engine.execute(figure)
+        figure.set_layout_engine(None)
+
+
+def save(
+    place: str | Path,
+    kind: str = "regret",
+    out: str | Path | None = None,
+    *,
+    skip_damaged: bool = False,
+    style: str = "default",
+    width: str | None = None,
+    **choices: Any,
+) -> Path:
+    """Draw a figure of a run into a file and return its path.
+
+    Args:
+        place: Run folder.
+        kind: One of `KINDS`.
+        out: PNG, SVG or PDF file, or a folder; by default ``figures/<kind>.png`` in the run folder.
+        skip_damaged: Go on without damaged log files.
+        style: As for `draw`.
+        width: As for `draw`.
+        choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column.
+    """
+    return _save(load_regret(place, skip_damaged=skip_damaged), place, kind, out, style, width, choices).path
+
+
+def save_kinds(
+    opened: Log,
+    place: str | Path,
+    kinds: Sequence[str],
+    out: Path | None = None,
+    *,
+    style: str = "default",
+    width: str | None = None,
+    **choices: Any,
+) -> tuple[list[Saved], list[str]]:
+    """Save several kinds of a log: "all" stands for those that it holds. Each takes those of the choices that it can.
+
+    ``place`` is where the log came from; the other arguments are those of `save`.
+
+    Returns:
+        The figures, and why kinds that only "all" asked for are not among them.
+
+    Raises:
+        BadParameter: No kind asked for takes one of the choices, or several figures would go into one file.
+        NotLogged: The run does not hold a kind that was asked for by name, or none at all.
+    """
+    names = list(dict.fromkeys(kinds_for(opened) if "all" in kinds else kinds))
+    if len(names) > 1 and out is not None and out.suffix:
+        raise BadParameter(f"{len(names)} figures do not go into the one file {out}: give --out a folder")
+    options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
+    drawn, left_out = [], []
+    for name in names:
+        others = [
+            choice
+            for choice in options
+            if len(names) > 1 and name not in taken(choice) and set(names) & {*taken(choice)}
+        ]
+        own = {choice: value for choice, value in options.items() if choice not in others}
+        try:
+            drawn.append(_save(opened, place, name, out, style, width, own))
+        except NotLogged as error:
+            if name in kinds:
+                raise
+            left_out.append(f"{name}: {error}")
+    return drawn, left_out
+
+
+def save_regret(
+    place: str | Path, out: Path | None = None, *, agents: Sequence[str] | None = None, log: str = "auto"
+) -> Path:
+    """Draw a run's regret into a file and return its path: `save` for the kind "regret"."""
+    return save(place, "regret", out, agents=agents, log=log)
+
+
+def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None = None, *, name: str = "answer") -> Path:
+    """Draw the overview of a neural run into a file (`bandits.analysis.plots.trials.overview`), and return its path.
+
+    Raises:
+        NotLogged: The run is not neural, or compares nothing.
+    """
+    from .trials.overview import draw_overview
+
+    if not isinstance(opened, NeuralLog):
+        raise NotLogged(f"{place} is not a neural run: only those have an overview")
+    claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
+    return _written(draw_overview(opened, claim), _file(opened, place, name, out, None, None), dpi=120)
+
+
+def _save(
+    opened: Log,
+    run: str | Path,
+    kind: str,
+    out: str | Path | None,
+    style: str,
+    width: str | None,
+    choices: dict[str, Any],
+) -> Saved:
+    file = _file(opened, run, kind, out, choices.get("against"), choices.get("column"))
+    with using(style, width):
+        figure = draw(opened, kind, style=style, width=width, **choices)
+        return Saved(_written(figure, file, _DPI[style]), str(figure.get_label()))
+
+
+def _written(figure: Figure, file: Path, dpi: int) -> Path:
+    """Write a figure, and make its folder if need be."""
+    try:
+        file.parent.mkdir(parents=True, exist_ok=True)
+        _write(figure, file, dpi)
+    except OSError as error:
+        raise RunFolderError(f"cannot write {file}: {error.strerror}. Choose another --out.") from error
+    return file
+
+
+def _write(figure: Figure, file: Path, dpi: int) -> None:
+    """Write a figure without anything that changes from one time to the next, its caption inside."""
+    suffix, caption = file.suffix.lower(), str(figure.get_label())
+    if suffix == ".svg":
+        file.write_text(as_svg(figure, dpi), encoding="utf-8")
+    elif suffix == ".pdf":
+        from matplotlib.backends.backend_pdf import FigureCanvasPdf
+
+        FigureCanvasPdf(figure)
+        _lay_out(figure, 72)
+        figure.savefig(file, dpi=dpi, metadata={"CreationDate": None, "Creator": "bandits", "Title": caption})
+    else:
+        _lay_out(figure, dpi)
+        figure.savefig(file, dpi=dpi, metadata={"Software": "bandits", "Title": caption})
+
+
+def _file(
+    opened: Log | NeuralLog,
+    run: str | Path,
+    kind: str,
+    out: str | Path | None,
+    against: str | None,
+    column: str | None,
+) -> Path:
+    """Where a figure goes."""
+    about = "" if against is None else "-against-" + re.sub(r"[^.\w-]", "_", against)
+    if column is not None:
+        kind = column if kind == "regret" else f"{kind}-{column}"
+    name = f"{kind}{about}.png"
+    if out is None:
+        if opened.folder is None or not opened.folder.is_local:
+            raise UsageError(f"{run} is not one run on this machine: say where the figure goes with --out")
+        root = opened.folder.path if "://" in opened.folder.place else Path(opened.folder.place)
+        return root / "figures" / name
+    file = Path(out)
+    if not file.suffix:
+        return file / name
+    if file.suffix.lower() not in (".png", ".svg", ".pdf"):
+        raise BadParameter(f"a figure ends in .png, .svg or .pdf, got {file}")
+    return file

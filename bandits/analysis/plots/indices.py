@@ -1,0 +1,78 @@
+"""What an index policy believes of each arm as it plays: the bounds that shrink."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ...errors import BadParameter, UnsupportedProblem
+from ...protocol import method
+from .panels import Grid
+from .style import line_style
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+    from ...simulation.specs import Spec
+
+__all__ = ["draw_indices"]
+
+MOST = 12  # arms whose lines can be told apart
+
+
+def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: int = 0) -> Figure:
+    """Play once, and draw the mean and the index of every arm against the round.
+
+    The band of an arm reaches from the mean of its rewards to its index, the upper bound that the agent compares. It
+    shrinks where the arm is played, and grows where it is not. A dotted line is the true mean, where it stays.
+
+    Args:
+        environment: With at most 12 arms.
+        agent: An index policy, such as ``agent("ucb1")``, or a formula of yours.
+        horizon: Number of rounds.
+        seed: Seed of the play: the first replication of a simulation with the same seed.
+
+    Raises:
+        BadParameter: The environment has more arms.
+        UnsupportedProblem: The agent has no index.
+    """
+    from ...numerics.streams import Streams  # these import numba, which figures of logs do not need
+    from ...simulation.cell import Cell
+    from ...simulation.delays.agent import Late
+
+    cell = Cell(environment, agent, seed, (horizon,), 1, ())
+    streams = Streams(seed, 2)  # a batch has at least two replications
+    world = cell.build_environment(streams)
+    player = cell.build_agent(world, Streams(seed, 2))
+    policy: Any = player.agent if isinstance(player, Late) else player
+    index, n_arms = method(policy, "index"), world.problem.n_arms
+    if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
+        raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
+    if n_arms > MOST:
+        raise BadParameter(f"{environment.label} has {n_arms} arms: at most {MOST} can be told apart in a figure")
+    means, indices = np.full((2, horizon, n_arms), np.nan)
+    out = np.empty((n_arms, 2))
+    for t in range(1, horizon + 1):
+        context = world.observe(t)
+        index(t, out)
+        known = policy.pulls[:, 0] > 0
+        means[t - 1, known], indices[t - 1, known] = policy.mean[known, 0], out[known, 0]
+        action = player.act(t, context)
+        player.update(t, action, world.step(t, action))
+    grid = Grid.of([environment.label], [f"arm {k}" for k in range(n_arms)])
+    panel, rounds = grid.panels[environment.label], np.arange(1, horizon + 1)
+    true = getattr(world, "means", None)
+    for k in range(n_arms):
+        style = line_style(k)
+        panel.fill_between(rounds, means[:, k], indices[:, k], color=style["color"], alpha=0.12, linewidth=0, zorder=1)
+        panel.plot(rounds, indices[:, k], color=style["color"], linewidth=0.8, zorder=2)
+        panel.plot(rounds, means[:, k], **style, label=f"arm {k}", zorder=3)
+        if isinstance(true, np.ndarray) and true.ndim == 2 and len(true) == n_arms:
+            panel.axhline(true[k, 0], color=style["color"], linewidth=0.8, linestyle=":")
+    panel.set_xscale("log")
+    panel.set_xlim(1, horizon)
+    panel.set_xlabel("round t")
+    panel.set_ylabel("mean, and index above it")
+    grid.head(environment.label)
+    return grid.finish(f"What {agent.label} believes of each arm")

@@ -1,0 +1,213 @@
+"""Regret at one round, or its ratio to the lower bound, against a parameter that a sweep varied."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from itertools import count
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ....errors import BadParameter, NotLogged
+from ....numerics.arrays import FloatArray
+from ...results.families import Families, Point, families, shown_value
+from ...results.log import Log
+from ...results.tables import environment_notes
+from ..bands import at_round, check_band, draw_level, explained, sample
+from ..heights import limit_height
+from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
+from ..style import current, line_style, marker, plain_text
+from ..theory import ONE, all_bounds, bound_line, bound_name, no_ratio
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_against"]
+
+MOST_PANELS = 16
+DECADES = 1.5  # a logarithmic axis from this span on
+
+
+def draw_against(
+    opened: Log,
+    parameter: str,
+    *,
+    ratio: bool = False,
+    column: str | None = None,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    at: int | None = None,
+) -> Figure:
+    """Draw mean regret at one round, or its ratio to the bound, against a parameter that a sweep varied.
+
+    Another ``column`` than regret has no bound.
+
+    Against a parameter of environments there is a panel for each combination of their other parameters; against one of
+    agents, a panel for each environment, a curve for each combination of the agent's other parameters, and a level line
+    for an agent for which it does not vary. "auto" takes logarithmic axes for positive numbers that span 1.5 decades.
+
+    The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name. `draw`
+    explains the other choices.
+
+    Raises:
+        BadParameter: There is no such parameter, it does not vary, so many others vary that panels are too many, the
+            round was not recorded, or ``log`` or ``band`` is wrong.
+        NotLogged: The ratio is asked for and no bound is known and positive.
+        RunFolderError: No replication is finished yet.
+    """
+    log_axes(log, "")
+    check_band(band)
+    chosen = opened.select(agents, environments)
+    column = "regret" if ratio else chosen.column(column)
+    sweep = families(chosen.cells, parameter)
+    points = [point for point in sweep.points if sweep.kind == "agent" or point.value is not None]
+    fixed = [point for point in sweep.points if sweep.kind == "environment" and point.value is None]
+    missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in fixed}
+    if ratio:
+        refused = {point.facts.environment: reason for point in points if (reason := no_ratio(point.facts))}
+        missing |= refused
+        points = [point for point in points if point.facts.environment not in refused]
+        if not points:
+            raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
+    values = {point.facts.cell: sample(chosen, point.facts, band, column, at) for point in points}
+    need_replications(any(map(len, values.values())))
+    if ratio:
+        values = {point.facts.cell: values[point.facts.cell] / point.facts.bound_at(at) for point in points}
+    panels = list(dict.fromkeys(p.panel for p in points))
+    if len(panels) > MOST_PANELS:
+        raise BadParameter(
+            f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
+            "choose environments with --environment"
+        )
+    curves = list(dict.fromkeys(p.curve for p in points))
+    bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
+    grid = Grid.of(panels, [*curves, *([ONE] if ratio else bounds)])
+    when = moment((p.facts for p in points), at) or " at the horizon"
+    what, drawn = column.replace("_", " "), {}
+    for name, panel in grid.panels.items():
+        here = [point for point in points if point.panel == name and len(values[point.facts.cell])]
+        drawn[name] = _Panel(panel, sweep, here, values, ratio, at, column)
+        drawn[name].draw(curves, band)
+    wide = any(_spans(panel.heights()) for panel in drawn.values())
+    auto = ("x" if sweep.numeric and _spans(np.array(sweep.values, dtype=np.float64)) else "") + ("y" if wide else "")
+    log_x, log_y = log_axes(log, auto)
+    for name, panel in grid.panels.items():
+        drawn[name].scale(log_x, log_y)
+        panel.set_ylabel(f"regret / bound{when}" if ratio else f"{what}{when}")
+        panel.set_xlabel(f"{sweep.parameter} of {sweep.owner or f'the {sweep.kind}'}")
+        if len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner:
+            grid.head(name)
+    title = f"{what}{' over the asymptotic lower bound' if ratio else ''}{when} against {sweep.parameter}"
+    title = explained(title, band, max(len(values[p.facts.cell]) * p.facts.block for p in points), "bars")
+    notes = environment_notes([p.facts for p in points])
+    return grid.finish(title, notes, missing)
+
+
+@dataclass
+class _Panel:
+    """One panel.
+
+    Attributes:
+        panel: Its axes.
+        sweep: What varies.
+        points: Its cells that have replications.
+        values: What is drawn of each cell, by key: (R,).
+        ratio, at, column: As for `draw_against`.
+        curves: Heights of each curve that was drawn.
+        theory: Where each bound is highest.
+        levels: All heights of the bounds.
+    """
+
+    panel: Any
+    sweep: Families
+    points: list[Point]
+    values: dict[str, FloatArray]
+    ratio: bool
+    at: int | None
+    column: str
+    curves: dict[str, FloatArray] = field(default_factory=dict)
+    theory: dict[str, float] = field(default_factory=dict)
+    levels: list[float] = field(default_factory=list)
+
+    def x(self, point: Point) -> float:
+        """Where a value lies: itself, or its number among the words."""
+        return float(point.value) if self.sweep.numeric else float(self.sweep.values.index(point.value))
+
+    def draw(self, curves: list[str], band: str) -> None:
+        """Draw curves, level lines and bounds."""
+        for i, name in enumerate(curves):
+            if own := [p for p in self.points if p.curve == name]:
+                self.curves[name] = np.sort(self._curve(i, name, own, band))
+        if self.ratio:
+            self.panel.axhline(1.0, **bound_line(ONE))
+        self.theory = {ONE: 1.0} if self.ratio else self._bounds()
+
+    def heights(self) -> FloatArray:
+        """Every value that is drawn, of the bounds the positive ones."""
+        theory = [value for value in [*self.theory.values(), *self.levels] if value > 0]
+        return np.concatenate([*self.curves.values(), np.array(theory, dtype=np.float64)])
+
+    def scale(self, log_x: bool, log_y: bool) -> None:
+        """Set the axes."""
+        if log_y and self.curves and self.heights().max() > 0:
+            self.panel.set_yscale("log")
+            plain_logarithms(self.panel.yaxis, *self.panel.get_ylim())
+        elif self.curves and self.column == "regret":
+            limit_height(self.panel, self.curves, self.theory, least=1.2 if self.ratio else 0.0)
+        self._x_axis(log_x)
+
+    def _curve(self, i: int, name: str, own: list[Point], band: str) -> FloatArray:
+        """Draw the i-th curve with its bars, or a level line for an agent without the parameter; its middle values."""
+        if own[0].value is None:
+            return np.array([draw_level(self.panel, self.values[own[0].facts.cell], band, i, name)])
+        own = sorted(own, key=self.x)
+        bars = np.array([at_round(self.values[point.facts.cell], band) for point in own], dtype=np.float64)
+        inner: FloatArray = bars[:, 0]
+        error = None if np.isnan(bars[:, 1:]).all() else np.abs(bars[:, 1:].T - inner)
+        look = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": current().line}
+        look |= marker(i) | line_style(i)
+        self.panel.errorbar([self.x(p) for p in own], inner, yerr=error, label=plain_text(name), **look)
+        return inner
+
+    def _bounds(self) -> dict[str, float]:
+        """Draw every bound, and return where it is highest."""
+        theory: dict[str, float] = {}
+        for k in count():
+            known = [(p, bounds[k]) for p in self.points if len(bounds := all_bounds(p.facts, self.column)) > k]
+            if not known:
+                break
+            level = {(None if p.value is None else self.x(p)): p.facts.bound_at(self.at, bound) for p, bound in known}
+            look = bound_line(bound_name(known[0][1], k, "T"), k)
+            if self.sweep.kind == "agent":
+                self.panel.axhline(max(level.values()), **look)
+            else:
+                at = sorted(x for x in level if x is not None)
+                self.panel.plot(at, [level[x] for x in at], **look)
+            theory[known[0][1].name] = max(level.values())
+            self.levels += level.values()
+        return theory
+
+    def _x_axis(self, log_x: bool) -> None:
+        """Ticks at the values where they have room."""
+        panel, values = self.panel, self.sweep.values
+        if not self.sweep.numeric:
+            panel.set_xlim(-0.4, len(values) - 0.6)
+            panel.set_xticks(range(len(values)), [plain_text(shown_value(value)) for value in values])
+            return
+        at = np.array(values, dtype=np.float64)
+        if log_x and (at <= 0).any():
+            raise BadParameter(f"log x: {self.sweep.parameter} is not positive throughout")
+        if log_x:
+            panel.set_xscale("log")
+        positions = np.log(at) if log_x else at
+        if np.diff(positions).min() >= 0.09 * (positions[-1] - positions[0]):
+            panel.set_xticks(at, [f"{value:,g}" for value in at])
+            panel.set_xticks([], minor=True)
+
+
+def _spans(values: FloatArray) -> bool:
+    """Whether numbers are positive and span so much that small ones would be lost on a linear axis."""
+    return bool(values.size and values.min() > 0 and values.max() >= 10**DECADES * values.min())

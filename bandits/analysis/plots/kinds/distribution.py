@@ -1,0 +1,187 @@
+"""How regret at one round is distributed over replications: a row for each agent, the best mean on top."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ...._text.wording import count
+from ....errors import BadParameter
+from ....numerics.arrays import FloatArray
+from ...results.cells import CellFacts, by_environment
+from ...results.log import Log
+from ...results.tables import environment_notes
+from ...statistics.comparison import cost_sign
+from ..bands import at_round, check_band
+from ..panels import Grid, axis_name, log_axes, moment, need_replications, plain_logarithms
+from ..style import current, line_style, wrapped
+from ..theory import all_bounds, bound_line, bound_name, constants
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_distribution"]
+
+BINS = {1: 120, 2: 120, 3: 60}  # of a cloud, over the whole axis, by panels beside each other
+WIDE = 10.0  # largest over smallest median of a panel from which on the axes are logarithmic
+_BAND = {
+    "t": "mean with 95 % interval",
+    "normal": "mean with normal 95 % interval",
+    "bootstrap": "mean with 95 % bootstrap-t interval",
+    "none": "mean",
+}
+_MARKS = ["all replications", "middle 90 %", "middle 50 %", "median"]
+_INK = "0.25"
+
+
+def draw_distribution(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    at: int | None = None,
+    column: str | None = None,
+) -> Figure:
+    """Draw the regret of every replication at one round, with quantiles, the median and the mean with its interval.
+
+    The height of a cloud shows how many replications lie there. With ``log="auto"`` the axis is logarithmic if all
+    regrets are positive and medians differ by a factor of ten.
+
+    `draw` explains the choices; ``log`` is "auto", "x" or "none", ``band`` an interval of the mean or "none".
+    Another ``column`` than regret has no bound.
+
+    Raises:
+        BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong or has no meaning here.
+        RunFolderError: No replication is finished yet.
+    """
+    log_axes(log, "", {"y": "its rows are agents"})
+    check_band(band)
+    if band not in _BAND:
+        raise BadParameter(f"band {band}: the figure shows median and quantiles anyway; choose from {', '.join(_BAND)}")
+    chosen = opened.select(agents, environments)
+    cells, column = chosen.cells, chosen.column(column)
+    values = {facts.cell: opened.values(facts, column, facts.checkpoint(at))[1] for facts in cells}
+    cells = [facts for facts in cells if len(values[facts.cell])]
+    need_replications(cells)
+    means = {f.cell: at_round(opened.evidence(f, column, f.checkpoint(at))[1], band) for f in cells}
+    labels = chosen.agent_labels
+    groups = by_environment(cells)
+    rows = max(map(len, groups.values()))
+    bounds = [bound_name(bound, t="T") for facts in cells for bound in all_bounds(facts, column)[:1]]
+    columns = 1 if len(groups) == 1 else 2 if len(groups) <= 4 else 3
+    size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
+    grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
+    log_x, _ = log_axes(log, "x" if _wide(cells, values) else "")
+    if log_x and (poor := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
+        raise BadParameter(f"log x: {poor[0]} has replications without positive {column}; choose others with --agents")
+    sign = cost_sign(column)
+    for environment, panel in grid.panels.items():
+        here = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
+        _draw_panel(panel, here, values, means, labels, log_x, band, at, BINS[columns], column)
+        grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
+    most = max(len(values[facts.cell]) * facts.block for facts in cells)
+    what = column.replace("_", " ").capitalize() + moment(cells, at)
+    title = f"{what} of {'each of ' if most > 1 else ''}{count(most, 'replication')}"
+    return grid.finish(title, environment_notes(cells))
+
+
+def _wide(cells: list[CellFacts], values: dict[str, FloatArray]) -> bool:
+    """Whether all regrets are positive, and medians on some environment so different that small ones would be lost."""
+    if any(values[facts.cell].min() <= 0 for facts in cells):
+        return False
+    medians = ([np.median(values[facts.cell]) for facts in here] for here in by_environment(cells).values())
+    return any(max(of_panel) >= WIDE * min(of_panel) for of_panel in medians)
+
+
+def _draw_panel(
+    panel: Any,
+    cells: list[CellFacts],
+    values: dict[str, FloatArray],
+    means: dict[str, tuple[Any, Any, Any]],
+    labels: list[str],
+    log_x: bool,
+    band: str,
+    at: int | None,
+    bins: int,
+    column: str,
+) -> None:
+    everything = np.concatenate([values[facts.cell] for facts in cells])
+    for row, facts in enumerate(cells):
+        colour = line_style(labels.index(facts.agent))["color"]
+        _draw_row(panel, row, values[facts.cell], means[facts.cell], colour, band)
+    ends = np.array([float(end) for facts in cells for end in means[facts.cell][1:]])
+    low, high = _ends(np.append(everything, ends[np.isfinite(ends) & ((ends > 0) | (not log_x))]), log_x)
+    edges = np.geomspace(low, high, bins + 1) if log_x else np.linspace(low, high, bins + 1)
+    for row, facts in enumerate(cells):
+        _draw_cloud(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
+    for bound in all_bounds(cells[0], column)[:1]:
+        if low < (level := cells[0].bound_at(at, bound)) < high:
+            panel.axvline(level, zorder=1.5, **bound_line(bound_name(bound, t="T")))
+    if log_x:
+        panel.set_xscale("log")
+        plain_logarithms(panel.xaxis, low, high)
+    panel.set_xlim(low, high)
+    panel.set_ylim(len(cells) - 0.6, -0.62)
+    panel.set_yticks(range(len(cells)), [wrapped(facts.agent, 34) for facts in cells])
+    panel.tick_params(axis="y", length=0)
+    panel.grid(axis="y", visible=False)
+    panel.spines["left"].set_visible(False)
+    panel.set_xlabel(axis_name(column, cells[0]))
+
+
+def _ends(values: FloatArray, log_x: bool) -> tuple[float, float]:
+    """An axis with a little room beyond all replications."""
+    low, high = float(values.min()), float(values.max())
+    if log_x:
+        room = max((high / low) ** 0.02, 1.01)
+        return low / room, high * room
+    room = 0.02 * (high - low) or 0.5
+    return min(0.0, low - room) if low < 0.3 * high else low - room, high + room
+
+
+def _draw_row(panel: Any, row: int, values: FloatArray, interval: tuple[Any, Any, Any], colour: str, band: str) -> None:
+    """Quantiles as lines of three widths; median as a tick, mean as a diamond with its interval below."""
+    ends = np.quantile(values, (0.0, 0.05, 0.25, 0.5, 0.75, 0.95, 1.0))
+    thick = current().line / 1.6
+    first = row == 0
+    for name, i, width in zip(_MARKS, (0, 1, 2), (0.7, 2.0, 5.5), strict=False):
+        panel.plot(
+            [ends[i], ends[-1 - i]], [row + 0.1] * 2, color=colour, linewidth=width * thick, solid_capstyle="butt"
+        )
+        if first:
+            panel.plot([], [], color=_INK, linewidth=width * thick, label=name)
+    tick = {"linestyle": "none", "marker": "|", "markersize": 9 * thick, "markeredgewidth": 1.6 * thick}
+    panel.plot([ends[3]], [row + 0.1], color="black", label=_MARKS[3] if first else None, **tick)
+    mean, low, high = map(float, interval)
+    error = None if np.isnan(low) else [[mean - low], [high - mean]]
+    look = {"fmt": "D", "color": _INK, "markersize": 3.4 * thick, "markerfacecolor": "white", "capsize": 2 * thick}
+    panel.errorbar(
+        [mean],
+        [row + 0.3],
+        xerr=error,
+        elinewidth=1.0,
+        markeredgewidth=0.9,
+        label=_BAND[band] if first else None,
+        **look,
+    )
+
+
+def _draw_cloud(panel: Any, row: int, values: FloatArray, edges: FloatArray, colour: str) -> None:
+    """Share of replications in each bin, upwards from the row; the fullest bin is half a row high."""
+    counts, _ = np.histogram(values, edges)
+    filled = np.flatnonzero(counts)
+    first, last = filled[0], filled[-1] + 1
+    height = np.append(counts[first:last], counts[last - 1]) / counts.max()
+    panel.fill_between(
+        edges[first : last + 1],
+        row - 0.06,
+        row - 0.06 - 0.5 * height,
+        step="post",
+        color=colour,
+        alpha=0.45,
+        linewidth=0,
+    )

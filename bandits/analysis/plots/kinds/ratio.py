@@ -1,0 +1,100 @@
+"""Mean regret over the lower bound, against the logarithm of the round."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ....errors import BadParameter, NotLogged
+from ...results.cells import CellFacts, by_environment
+from ...results.log import Band, Log
+from ..bands import check_band, draw_bands, explained, over_time, scaled
+from ..heights import limit_height
+from ..panels import Grid, log_axes, need_replications, not_shown, time_axis
+from ..theory import ONE, bound_line, no_ratio
+from .against import draw_against
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_ratio"]
+
+
+def draw_ratio(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    against: str | None = None,
+    at: int | None = None,
+) -> Figure:
+    """Draw regret divided by the lower bound ``C ln t``, with a 95 % interval at each round.
+
+    For an optimal agent the ratio tends to 1, but slowly: for a long time it can be above or below.
+
+    With ``against``, the ratio at one round is drawn against a parameter instead: see `draw_against`. `draw` explains
+    the choices.
+
+    Raises:
+        BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
+        NotLogged: No environment has a bound that is known and positive.
+        RunFolderError: No replication is finished yet.
+    """
+    if against is not None:
+        return draw_against(
+            opened, against, ratio=True, agents=agents, environments=environments, log=log, band=band, at=at
+        )
+    if at is not None:
+        raise BadParameter("at goes with against: the ratio over the rounds shows them all")
+    log_t, log_y = log_axes(log, "x")
+    check_band(band)
+    chosen = opened.select(agents, environments)
+    cells = chosen.cells
+    bands: dict[str, Band] = {}
+    missing: dict[str, str] = {}
+    for facts in cells:
+        if reason := no_ratio(facts):
+            missing[facts.environment] = reason
+        elif (curve := over_time(opened, facts, band, "regret")).replications:
+            bands[facts.cell] = _over_bound(curve, facts)
+    if missing and not bands:
+        raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
+    need_replications(bands)
+    drawn = [facts for facts in cells if facts.cell in bands]
+    labels = chosen.agent_labels
+    groups = by_environment(drawn)
+    grid = Grid.of(list(groups), [*labels, ONE])
+    for environment, here in groups.items():
+        panel = grid.panels[environment]
+        _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in here}, labels, log_t, log_y)
+        bound = here[0].bound
+        assert bound is not None
+        grid.head(environment, "" if np.isnan(bound.constant) else f"C = {bound.constant:.4g}")
+    replications = max(curve.replications for curve in bands.values())
+    title = explained("regret over the asymptotic lower bound", band, replications)
+    return grid.finish(title, missing=missing)
+
+
+def _over_bound(band: Band, facts: CellFacts) -> Band:
+    """From round 10 on: earlier, ln t is so small that the ratio says nothing."""
+    late = band.t >= min(10, facts.horizon)
+    assert facts.bound is not None
+    cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
+    with np.errstate(divide="ignore", invalid="ignore"):
+        return scaled(cut, 1.0 / facts.bound.at(cut.t))
+
+
+def _draw_panel(panel: Any, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
+    shown = draw_bands(panel, bands, labels)
+    panel.axhline(1.0, **bound_line(ONE))
+    time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)
+    panel.set_ylabel("regret / bound")
+    if log_y:
+        panel.set_yscale("log")
+    else:
+        limit_height(panel, shown, least=1.2)

@@ -1,0 +1,85 @@
+"""Mean cumulative regret against the round, with the lower bound; or another log column."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+from ....errors import BadParameter
+from ...results.cells import CellFacts, by_environment
+from ...results.log import Band, Log
+from ...results.tables import environment_notes
+from ..bands import check_band, draw_bands, explained, over_time
+from ..heights import limit_height
+from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
+from ..theory import all_bounds, bound_line, bound_name, constants, stationary
+from .against import draw_against
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_regret"]
+
+
+def draw_regret(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    against: str | None = None,
+    at: int | None = None,
+    column: str | None = None,
+) -> Figure:
+    """Draw mean cumulative regret over the rounds, with a 95 % interval at each round, and the lower bound.
+
+    With ``log="auto"`` the time axis is logarithmic if there is a lower bound. The regret of an optimal agent then
+    becomes a straight line with the slope of the bound.
+
+    With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. Where regret is
+    unknown, the reward is drawn. Another ``column`` than regret has no bound. `draw` explains the choices.
+
+    Raises:
+        BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
+        RunFolderError: No replication is finished yet.
+    """
+    if against is not None:
+        return draw_against(
+            opened, against, column=column, agents=agents, environments=environments, log=log, band=band, at=at
+        )
+    if at is not None:
+        raise BadParameter("at goes with against: regret over the rounds shows them all")
+    log_axes(log, "")
+    check_band(band)
+    chosen = opened.select(agents, environments)
+    cells, column = chosen.cells, chosen.column(column)
+    bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
+    need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
+    labels = chosen.agent_labels
+    bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
+    groups = by_environment(cells)
+    grid = Grid.of(list(groups), [*labels, *bounds])
+    for environment, here in groups.items():
+        panel = grid.panels[environment]
+        _draw_panel(panel, here, bands, labels, log, column)
+        grid.head(environment, constants(all_bounds(here[0], column)))
+    return grid.finish(explained(column.replace("_", " "), band, replications), environment_notes(cells))
+
+
+def _draw_panel(
+    panel: Any, cells: Sequence[CellFacts], bands: dict[str, Band], labels: list[str], log: str, column: str
+) -> None:
+    shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
+    t, theory = cells[0].checkpoints, {}
+    for k, bound in enumerate(all_bounds(cells[0], column)):
+        theory[bound.name] = cells[0].bound_at(None, bound)
+        mark = "_" if t.size == 1 else None  # a line needs two rounds
+        panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
+    panel.set_ylabel(axis_name(column, cells[0]))
+    log_t, log_y = log_axes(log, "x" if column == "regret" and stationary(cells[0].bound) else "")
+    time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)
+    if log_y and any(middle[-1] > 0 for middle in shown.values()):
+        panel.set_yscale("log", nonpositive="mask")
+    elif shown and column == "regret":
+        limit_height(panel, shown, theory)

@@ -1,0 +1,57 @@
+"""How a bandit's best arm spreads among the learners of a population."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from ....errors import NotLogged
+from ...results.cells import by_environment
+from ...results.log import Log
+from ..bands import check_band, draw_bands, explained, over_time, scaled
+from ..panels import Grid, log_axes, need_replications, time_axis
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_spreading"]
+
+
+def draw_spreading(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+) -> Figure:
+    """Draw the share of learners that hold the best arm of their bandit, over the rounds.
+
+    `draw` explains the choices; the time axis is logarithmic unless ``log`` is "none".
+
+    Raises:
+        BadParameter: ``log`` or ``band`` is wrong, or there is no such agent or environment.
+        NotLogged: No population was played by an agent that says which arms its learners hold.
+        RunFolderError: No replication is finished yet.
+    """
+    log_t, _ = log_axes(log, "x", {"y": "shares begin at 0"})
+    check_band(band)
+    chosen = opened.select(agents, environments)
+    cells = [facts for facts in chosen.cells if facts.n_learners is not None]
+    if not cells:
+        raise NotLogged("no arm spreads where one learner plays alone")
+    cells = [facts for facts in cells if opened.logs(facts, "holders")]
+    bands = {facts.cell: over_time(opened, facts, band, "holders") for facts in cells}
+    cells = [facts for facts in cells if bands[facts.cell].replications]
+    need_replications(cells)
+    labels = chosen.agent_labels
+    grid = Grid.of(list(by_environment(cells)), labels)
+    for environment, here in by_environment(cells).items():
+        panel = grid.panels[environment]
+        shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in here}
+        draw_bands(panel, shares, labels)
+        time_axis(panel, here[-1].checkpoints, log_t)
+        panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")
+        grid.head(environment)
+    replications = max(curve.replications for curve in bands.values())
+    return grid.finish(explained("share of learners who hold their bandit's best arm", band, replications))

@@ -1,0 +1,65 @@
+"""The lower bounds of a cell as figures name and draw them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from ...protocol import Bound
+from ..results.cells import CellFacts
+from .style import current
+
+__all__ = ["ONE", "all_bounds", "bound_line", "bound_name", "constants", "no_ratio", "stationary"]
+
+ONE = "the asymptotic bound: ratio 1"
+_DASHES = ["--", ":", "-."]
+
+
+def all_bounds(facts: CellFacts, column: str = "regret") -> list[Bound]:
+    """The environment's bound, and those beside it; none for another log column than regret."""
+    if column != "regret":
+        return []
+    return [*([] if facts.bound is None else [facts.bound]), *facts.more_bounds]
+
+
+def stationary(bound: Bound | None) -> bool:
+    """Whether a bound is known and one constant times ln t."""
+    return bound is not None and len(bound.starts) == 1
+
+
+def bound_line(label: str, k: int = 0) -> dict[str, Any]:
+    """How the line of an environment's k-th bound looks."""
+    return {
+        "color": "black",
+        "linestyle": _DASHES[k % len(_DASHES)],
+        "linewidth": 0.75 * current().line,
+        "label": label,
+    }
+
+
+def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
+    """Legend entry of an environment's k-th bound; the constant of the first is called C, of the second C′.
+
+    It says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a single
+    round call it ``t="T"``.
+    """
+    return f"{bound.name} (asymptotic)" + (f", C{'′' * k} ln {t}" if stationary(bound) else "")
+
+
+def constants(bounds: Sequence[Bound]) -> str:
+    """The constants that the legend has letters for."""
+    known = [(f"C{'′' * k}", bound.constant) for k, bound in enumerate(bounds) if not np.isnan(bound.constant)]
+    parts = [
+        f"{letter} = {constant:.4g}" if constant else f"{letter} = 0: o(ln t) can be had" for letter, constant in known
+    ]
+    return ", ".join(parts)
+
+
+def no_ratio(facts: CellFacts) -> str:
+    """Why regret has no ratio to the bound, or nothing."""
+    if facts.bound is None:
+        return "no bound is known"
+    late = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]
+    return "" if (facts.bound.at(late) > 0).all() else "the bound is 0"

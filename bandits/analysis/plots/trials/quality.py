@@ -1,0 +1,175 @@
+"""Quality against work: of each task the most telling metric of every variant, against what it cost."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ...._text.numbers import count_text, number
+from ....errors import NotLogged
+from ...results.trial_log import NeuralLog
+from ...results.trials.claims import by_task, method_of
+from ...results.trials.summaries import deciding
+from ...results.trials.variants import Variant
+from ..style import line_style, marker, plain_text, wrapped
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_quality"]
+
+_GREY = "#7F7F7F"
+_APART = 0.012  # of the width, between methods
+_ROUNDING = 1e-9  # what is smaller beside the largest value is no length on an axis
+_RANGE = 20  # largest over smallest value from which an axis of quality is logarithmic
+
+
+@dataclass(frozen=True)
+class Point:
+    """A variant in the figure: its method, its cost, its quality with the 95 % interval, and which way is better."""
+
+    variant: Variant
+    method: str
+    cost: float
+    mean: float
+    low: float
+    high: float
+    better: str
+
+
+def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
+    """Mean of the most telling metric of each variant, with its 95 % interval, against the first of its counts.
+
+    A panel for each task. A line joins the best variants of a method. Controls, and what needs no work, are grey lines.
+    Where trials count no work, variants stand side by side.
+
+    Args:
+        opened: Log of the run.
+        inside: A subfigure to draw in; by default a new figure.
+
+    Raises:
+        NotLogged: Nobody says which way any metric is better.
+    """
+    from ..figure import Figure as Drawing
+
+    panels = [panel for variants in by_task(opened.variants()) if (panel := _panel(opened, variants)) is not None]
+    if not panels:
+        raise NotLogged("no trial says whether more or less of a metric is better: there is no quality to draw")
+    methods = list(dict.fromkeys(point.method for _, _, points in panels for point in points))
+    columns = min(len(panels), 2 if len(panels) <= 4 else 4)
+    rows = -(-len(panels) // columns)
+    size = ((4.6 if columns <= 2 else 3.2) * columns, (3.1 if columns <= 2 else 2.4) * rows + 0.5)
+    figure: Figure = inside or Drawing(figsize=size, layout="constrained")
+    axes = figure.subplots(rows, columns, squeeze=False).flatten()
+    for axis, (metric, cost, points) in zip(axes, panels, strict=False):
+        costs = _draw(axis, points, methods)
+        better = points[0].better
+        axis.set_title(wrapped(points[0].variant.task, 60 if columns <= 2 else 40), fontsize=8)
+        axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
+        axis.set_xlabel(plain_text(f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost), fontsize=8)
+    for axis in axes[len(panels) :]:
+        axis.set_axis_off()
+    handles = {label: line for axis in axes for line, label in zip(*axis.get_legend_handles_labels(), strict=True)}
+    across = 6 if columns > 1 else 3
+    figure.legend(handles.values(), handles, loc="outside lower center", ncols=across, fontsize=8, frameon=False)
+    return figure
+
+
+def _panel(opened: NeuralLog, variants: Sequence[Variant]) -> tuple[str, str, list[Point]] | None:
+    """The metric of a task, the count on the other axis, and the variants; None where no metric is judged."""
+    if (judged := deciding(opened, variants)) is None:
+        return None
+    metric, better = judged
+    cost, points = next((variant.first.counts[0] for variant in variants if variant.first.counts), ""), []
+    for variant in variants:
+        logged = opened.metrics(variant.first)
+        if metric in logged:
+            row = opened.variant_values(variant, metric).summary(0.95, "t")
+            work = float(opened.variant_values(variant, cost).values.mean()) if cost in logged else 0.0
+            points.append(Point(variant, method_of(variant), work, row["mean"], row["low"], row["high"], better))
+    return metric, cost, points
+
+
+def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[float]:
+    """One task: points and a line for each method, and the levels of controls; return what methods cost.
+
+    Methods that all cost the same, or nothing, stand side by side.
+    """
+    worked = any(point.cost for point in points)
+    nothing = _ROUNDING * max(abs(point.mean) for point in points)
+    contenders = [
+        p for p in points if not p.variant.first.control and (p.cost or not worked) and abs(p.mean) >= nothing
+    ]
+    contenders = contenders or list(points)
+    levels = [point for point in points if point not in contenders]
+    costs = sorted({point.cost for point in contenders if point.cost})
+    unequal, spread = len(costs) > 1, max(costs[-1] / costs[0], 1.5) if costs else 1.0
+    for i, method in enumerate(methods):
+        mine = [point for point in contenders if point.method == method]
+        beside = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
+        x = [point.cost * beside if unequal else contenders.index(point) for point in mine]
+        if mine:
+            _draw_method(axis, x, mine, {"color": line_style(i)["color"], **marker(i)}, joined=unequal)
+    _scale(axis, [point.mean for point in contenders or points])
+    _draw_levels(axis, levels)
+    if levels and not unequal:
+        axis.set_xlim(-0.5, 1.15 * len(contenders) - 0.6)  # room for their names
+    axis.set_xticks([])
+    if unequal:
+        axis.set_xscale("log")
+        axis.set_xticks([], minor=True)
+        shown = [cost for k, cost in enumerate(costs) if not k or cost > spread**0.12 * costs[k - 1]]
+        axis.set_xticks(shown, [count_text(cost) for cost in shown])
+    axis.grid(axis="y", linewidth=0.3)
+    axis.tick_params(labelsize=7)
+    return costs
+
+
+def _draw_method(
+    axis: Any, x: Sequence[float], points: Sequence[Point], style: dict[str, Any], *, joined: bool
+) -> None:
+    """Variants of one method with their intervals; at each cost the best is joined to the next, and others fade."""
+    better = max if points[0].better == "larger" else min
+    best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
+    for at, point in zip(x, points, strict=True):
+        ends = np.nan_to_num([[point.mean - point.low], [point.high - point.mean]]).clip(0)
+        faint = joined and point not in best
+        axis.errorbar([at], [point.mean], ends, markersize=5, elinewidth=1, alpha=0.3 if faint else 1, **style)
+    line = sorted((at, point.mean) for at, point in zip(x, points, strict=True) if joined and point in best)
+    label = plain_text(points[0].method)
+    axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, markersize=5, label=label, **style)
+
+
+def _scale(axis: Any, values: Sequence[float]) -> None:
+    """Logarithmic where values are orders of magnitude apart; fixed from here on, whatever is drawn later."""
+    if min(values) > 0 and max(values) > _RANGE * min(values):
+        axis.set_yscale("log")
+    low, high = axis.get_ylim()
+    if axis.get_yscale() == "linear":
+        low, high = low - 0.15 * (high - low), high + 0.15 * (high - low)
+    axis.set_ylim(low, high)
+
+
+def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
+    """Controls as lines with their names; of those far outside, names and values stand at the edge."""
+    above: list[str] = []
+    below: list[str] = []
+    for point in points:
+        low, high = axis.get_ylim()
+        reach = high - low if axis.get_yscale() == "linear" else 0.0
+        if low - reach <= point.mean <= high + reach:
+            axis.set_ylim(min(low, point.mean - 0.05 * reach), max(high, point.mean + 0.15 * reach))
+            axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
+            _write(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
+        else:
+            (above if point.mean > high else below).append(f"{point.method}: {number(point.mean, 3)}")
+    _write(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
+    _write(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
+
+
+def _write(axis: Any, text: str, y: float, coordinates: Any, va: str) -> None:
+    """Grey words at the right edge."""
+    axis.annotate(plain_text(text), (0.99, y), xycoords=coordinates, ha="right", va=va, fontsize=7, color=_GREY)

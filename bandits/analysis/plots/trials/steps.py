@@ -1,0 +1,58 @@
+"""Figure of neural runs: metrics against steps."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import pyarrow.compute as pc
+from numpy.typing import NDArray
+
+from ....errors import NotLogged
+from ...results.trial_log import NeuralLog, TrialFacts
+from ...statistics.intervals import mean_interval
+from ..style import line_style, plain_text
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+__all__ = ["draw_steps"]
+
+
+def draw_steps(opened: NeuralLog) -> Figure:
+    """Mean of each metric that was logged at several steps, with its pointwise 95 % interval, against the step.
+
+    Raises:
+        NotLogged: Every metric was logged once.
+    """
+    from ..figure import Figure as Drawing
+
+    curves: dict[str, list[tuple[str, NDArray[Any], Any]]] = {}
+    labels = opened.short_labels()[0]
+    for facts in opened.trials:
+        for metric, (steps, values) in _series(opened, facts).items():
+            curves.setdefault(metric, []).append((labels[facts.cell], steps, mean_interval(values)))
+    if not curves:
+        raise NotLogged("every metric was logged at one step only: there is no curve to draw")
+    names = list(labels.values())
+    figure = Drawing(figsize=(8.7, 3.2 * len(curves) + 0.3), layout="constrained")
+    for axis, (metric, lines) in zip(figure.subplots(len(curves), squeeze=False)[:, 0], curves.items(), strict=True):
+        for trial, steps, interval in lines:
+            style = line_style(names.index(trial))
+            axis.plot(steps, interval.mean, label=plain_text(trial), **style)
+            axis.fill_between(steps, interval.low, interval.high, color=style["color"], alpha=0.2, linewidth=0)
+        axis.set(xlabel="step", ylabel=plain_text(metric))
+        axis.legend(fontsize=8)
+    return figure
+
+
+def _series(opened: NeuralLog, facts: TrialFacts) -> dict[str, tuple[NDArray[Any], NDArray[Any]]]:
+    """Of each metric with several steps, which all finished replications share: the steps (S,) and values (R, S)."""
+    rows, series = opened.rows(facts), {}
+    for metric in opened.metrics(facts):
+        mine = rows.filter(pc.equal(rows["metric"], metric))
+        steps, logged = np.unique(mine["step"].to_numpy(), return_counts=True)
+        if len(steps) > 1 and (logged == logged[0]).all():
+            order = np.lexsort((mine["step"].to_numpy(), mine["replication"].to_numpy()))
+            series[metric] = (steps, mine["value"].to_numpy()[order].reshape(-1, len(steps)))
+    return series

@@ -1,0 +1,106 @@
+"""How to run a run again: a command where the declaration is at hand by name, and Python for any."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ..._text.html import Html, html, joined
+from ...errors import BanditsError
+from ...registry import find
+from .tables import facts_table
+
+__all__ = ["again", "again_each", "commands"]
+
+
+def again(facts: Mapping[str, Any], path: str) -> list[Html]:
+    """How to run it again, and where it came from."""
+    provenance = {
+        name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
+    }
+    return [
+        html(
+            "<section id=again><h2>How to run it again</h2>{lines}"
+            "<details><summary>Declaration</summary><pre class=wrapped>{declaration}</pre></details></section>",
+            lines=joined(html("<p>{what}:</p><pre>{how}</pre>", what=w, how=h) for w, h in commands(facts, path)),
+            declaration=json.dumps(facts["experiment"]),
+        ),
+        html(
+            "<details><summary>Provenance</summary>{provenance}<h3>Versions</h3>{versions}<h3>Machine</h3>{machine}</details>",
+            provenance=facts_table(provenance),
+            versions=facts_table(facts.get("versions") or {}),
+            machine=facts_table(facts.get("machine") or {}),
+        ),
+    ]
+
+
+def again_each(paths: Sequence[str]) -> list[Html]:
+    """The same for several runs that are read as one."""
+    return [
+        html(
+            "<section id=again><h2>How to run it again</h2><p>This page joins {n} runs. The report of each says how "
+            "to run it again:</p><pre>{lines}</pre></section>",
+            n=len(paths),
+            lines=joined((html("bandits report {place}", place=shlex.quote(path)) for path in paths), "\n"),
+        )
+    ]
+
+
+def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
+    """What to do, and the lines that do it.
+
+    Args:
+        facts: What run.json holds.
+        path: Run folder.
+    """
+    steps = []
+    if facts.get("commit"):
+        commit, changed, _ = str(facts["commit"]).partition("-dirty")
+        what = "The code that ran, but for changes that were not committed" if changed else "The code that ran"
+        steps.append((what, f"git checkout {shlex.quote(commit)}"))
+    if isinstance(seeds := facts["experiment"].get("seed"), str):
+        what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
+        return [*steps, (what, "bandits merge RUNS --out FOLDER")]
+    tuned = facts.get("tuned")
+    if not tuned and (command := _by_name(facts["experiment"])):
+        steps.append(("The same numbers again", command))
+    plugins = [plugin["path"] for plugin in facts["plugins"]]
+    steps.append(("The same numbers from the declaration below, saved as declaration.json", _from_file(plugins, tuned)))
+    steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))
+    return steps
+
+
+def _by_name(declaration: Mapping[str, Any]) -> str | None:
+    """The command that runs a registered experiment, if its options can make it this one."""
+    name = declaration["name"]
+    if (entry := find("experiment", name)) is None:
+        return None
+    registered = entry.target
+    try:
+        if registered.as_json().get("kind") != declaration.get("kind"):
+            return None
+        options = registered.options_for(declaration)
+    except (BanditsError, ValueError):
+        return None
+    if options is None:
+        return None
+    flags = [
+        f"--{option}" if value is True else f"--{option} {shlex.quote(str(value))}" for option, value in options.items()
+    ]
+    return " ".join([f"bandits run {name}", *flags])
+
+
+def _from_file(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
+    """Python that plays a declaration, or looks for its best trial."""
+    lines = ["import json", "from pathlib import Path", "from bandits.runs import read_declaration, start"]
+    play = "start(declared, 'again')"
+    if tuned:
+        player = f"agent({tuned['player']['name']!r}, **{tuned['player']['parameters']!r})"
+        lines += ["from bandits import agent", "from bandits.applications.tuning.trials import tune"]
+        play = f"tune(declared, {tuned['metric']!r}, {tuned['budget']}, {player}, 'again')"
+    if plugins:
+        lines += ["from bandits import load_plugin", *(f"load_plugin({path!r})" for path in plugins)]
+    lines += ["declared = read_declaration(json.loads(Path('declaration.json').read_text()))"]
+    return "\n".join([*lines, "if __name__ == '__main__':", f"    {play}"])

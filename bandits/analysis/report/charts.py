@@ -1,0 +1,86 @@
+"""The numbers of the page's curves, as plain data that the script reads."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from typing import Any
+
+import pandas as pd
+
+from ...numerics.arrays import FloatArray, IntArray
+from ..plots.bands import thinned
+from ..plots.panels import axis_name
+from ..plots.style import line_style
+from ..plots.theory import all_bounds, bound_name, stationary
+from ..results.cells import CellFacts, by_environment
+from ..results.log import Curve, Log
+from ..statistics.comparison import LARGER_IS_BETTER
+
+__all__ = ["MOST_AGENTS", "MOST_POINTS", "chart_data", "leaders"]
+
+MOST_AGENTS = 40  # of an environment: more curves than that tell nothing
+MOST_POINTS = 200  # of a curve: as many as a screen shows
+
+
+def leaders(opened: Log, summary: pd.DataFrame) -> Log:
+    """The part of a log that figures show: the best agents of each environment, where there are many."""
+    if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
+        return opened
+    column = opened.column()
+    means = summary.sort_values(column, ascending=column not in LARGER_IS_BETTER)
+    return opened.select(means.groupby("environment").head(MOST_AGENTS)["agent"].unique().tolist())
+
+
+def chart_data(opened: Log) -> dict[str, Any]:
+    """Curves of every environment.
+
+    Returns:
+        ``agents``: name, colour and dashes (in line widths) of each, in order. ``environments``: for each,
+        its name, what its curves show, the rounds ``t``,
+        ``curves`` (``agent`` as index, ``n`` replications, ``mean`` and ``half``, the
+        half-width of the 95 % interval), ``bounds`` (name and value at each round), whether the ratio to the first
+        bound makes sense, and which time axis shows most.
+    """
+    agents = opened.agent_labels
+    return {
+        "agents": [{"name": agent, **_style(i)} for i, agent in enumerate(agents)],
+        "environments": [
+            _environment(opened, name, cells, agents) for name, cells in by_environment(opened.cells).items()
+        ],
+    }
+
+
+def _environment(opened: Log, name: str, cells: list[CellFacts], agents: list[str]) -> dict[str, Any]:
+    checkpoints, bound, column = cells[0].checkpoints, cells[0].bound, opened.column()
+    shown = thinned(checkpoints.size, MOST_POINTS)
+    t = checkpoints[shown]
+    curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}
+    bounds = all_bounds(cells[0], column)
+    return {
+        "name": name,
+        "t": t.tolist(),
+        "axis": axis_name(column, cells[0]),
+        "title": f"Mean {column}",
+        "log_t": stationary(bound),
+        "ratio": cells[0].bound_at(None) > 0,
+        "curves": [_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
+        "bounds": [{"name": bound_name(line, k), "value": compact(line.at(t))} for k, line in enumerate(bounds)],
+    }
+
+
+def _curve(agent: int, curve: Curve, shown: IntArray) -> dict[str, Any]:
+    half = curve.half_width[shown]
+    return {"agent": agent, "n": curve.replications, "mean": compact(curve.mean[shown]), "half": compact(half, 3)}
+
+
+def _style(i: int) -> dict[str, Any]:
+    style = line_style(i)
+    dashes = [] if style["linestyle"] == "-" else list(style["linestyle"][1])
+    return {"color": style["color"], "dash": dashes}
+
+
+def compact(values: FloatArray | Iterable[float], digits: int = 5) -> list[float | int | None]:
+    """Numbers with so many significant digits, in few letters; None for what is no finite number."""
+    short = (float(f"{value:.{digits}g}") if math.isfinite(value) else None for value in values)
+    return [int(value) if value is not None and value.is_integer() else value for value in short]

@@ -1,0 +1,144 @@
+"""What all pages share: head, sections, figures, and the styles, scripts and numbers that a page carries inside.
+
+A page asks nothing of any server, and a policy in its head forbids it: scripts run only if their hash stands there, so
+that text of a user could not run even if `html` had not escaped it.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from importlib import resources
+from typing import Any
+
+from ..._text.html import Html, html, joined
+from ..._text.numbers import number
+from ..._text.wording import visible
+
+__all__ = ["as_list", "document", "fold", "header", "images", "json_for_html", "notes", "section", "trouble"]
+
+MOST_FIGURES = 4_000_000  # letters of drawings on the page; what is beyond lies in figures/ only
+
+
+def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
+    """The whole page: without data, it runs no script."""
+    scripts = [_asset("uplot.js"), _asset("page.js")] if data else []
+    hashes = " ".join(f"'sha256-{_hash(script)}'" for script in scripts)
+    return html(
+        '<!doctype html>\n<html lang="en"><head><meta charset="utf-8">'
+        '<meta http-equiv="Content-Security-Policy" content="{policy}">'
+        '<title>{title}</title><meta name="viewport" content="width=device-width, initial-scale=1">'
+        '<link rel="icon" href="data:,"><style>{styles}</style></head>\n'
+        "<body>\n{body}\n"
+        '<script type="application/json" id="data">{data}</script>\n'
+        "{scripts}\n</body></html>\n",
+        policy=f"default-src 'none'; img-src data:; style-src 'unsafe-inline'; script-src {hashes}",
+        title=title,
+        styles=joined([_asset("uplot.css"), _asset("page.css")], "\n"),
+        body=body,
+        data=json_for_html(data),
+        scripts=joined((html("<script>{script}</script>", script=script) for script in scripts), "\n"),
+    )
+
+
+def json_for_html(data: Any) -> Html:
+    """JSON that cannot end the script element it stands in."""
+    text = json.dumps(_visible(data), separators=(",", ":"), allow_nan=False)
+    return Html(text.replace("<", "\\u003c").replace(">", "\\u003e").replace("&", "\\u0026"))
+
+
+def _visible(data: Any) -> Any:
+    """The same data, with every text as people should see it."""
+    if isinstance(data, Mapping):
+        return {name: _visible(value) for name, value in data.items()}
+    if isinstance(data, list):
+        return [_visible(value) for value in data]
+    return visible(data) if isinstance(data, str) else data
+
+
+def _asset(name: str) -> Html:
+    return Html(resources.files(__package__).joinpath("assets", name).read_text(encoding="utf-8"))
+
+
+def _hash(script: str) -> str:
+    return base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
+
+
+def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Html:
+    """The top of a page: the name, who won and how surely, and then what was run.
+
+    Args:
+        facts: What run.json holds.
+        outcome: One sentence; empty if there is nothing to say.
+        size: How much was run, in words.
+        more: What stands below.
+    """
+    experiment = facts["experiment"]
+    return html(
+        "<header><h1>{name}</h1>{outcome}<p>{summary}</p><p>{size}, seed {seed}; status: <b>{status}</b>{took}{where}, "
+        '{started}. <a href="#again">How to run it again</a></p>{more}</header>',
+        name=experiment["name"],
+        outcome=html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else "",
+        summary=experiment.get("summary", ""),
+        size=size,
+        seed=experiment["seed"],
+        status=facts["status"],
+        took=f" in {number(facts['wall_s'], 3)} s" if facts.get("wall_s") else "",
+        where=f" on {'; '.join(facts['devices'])}" if facts.get("devices") else "",
+        started=facts.get("started", ""),
+        more=joined(more),
+    )
+
+
+def section(title: str, *parts: Html) -> Html:
+    """A part of the page under its title."""
+    return html("<section><h2>{title}</h2>{parts}</section>", title=title, parts=joined(parts))
+
+
+def fold(title: str, *parts: Html) -> Html:
+    """A part that is hidden until its title is clicked."""
+    return html("<details><summary>{title}</summary>{parts}</details>", title=title, parts=joined(parts))
+
+
+def notes(lines: Iterable[str]) -> list[Html]:
+    """Paragraphs in small print."""
+    return [html("<p class=note>{line}</p>", line=line) for line in lines]
+
+
+def as_list(lines: Sequence[str]) -> Html:
+    """Lines as a list."""
+    return html("<ul>{lines}</ul>", lines=joined(html("<li>{line}</li>", line=line) for line in lines))
+
+
+def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
+    """What failed and what was skipped, before any result."""
+    failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
+    titled = {"Failures": failures, "Skipped, damaged": damaged}
+    return [
+        html("<section class=failure><h2>{title}</h2>{lines}</section>", title=title, lines=as_list(lines))
+        for title, lines in titled.items()
+        if lines
+    ]
+
+
+def images(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
+    """Figures as images, in which nothing runs and no style leaks, and notes below them."""
+    parts, lines, spent = [], list(lacking), 0
+    for kind, svg in figures.items():
+        source = base64.b64encode(svg.encode()).decode()
+        spent += len(source)
+        if spent > MOST_FIGURES:
+            lines.append(f"The figure of the {kind} is too large for this page: figures/{kind}.svg has it.")
+            continue
+        parts.append(
+            html(
+                "<figure><figcaption>{title}</figcaption>"
+                '<img alt="figure: {kind}" src="data:image/svg+xml;base64,{source}"></figure>',
+                title=kind.capitalize(),
+                kind=kind,
+                source=source,
+            )
+        )
+    return parts + notes(lines)

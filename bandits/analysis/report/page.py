@@ -1,0 +1,167 @@
+"""The page of a run of agents on environments: who won, and for each environment curves, results and comparisons."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+
+from ..._text.comparisons import sequential_note, who_won
+from ..._text.html import Html, html, joined
+from ..._text.numbers import number
+from ..._text.wording import count
+from ...errors import BadParameter, NotLogged
+from ..results.grouping import grouped
+from ..results.identification import answer_tables, answering
+from ..results.log import Log
+from ..results.pairs import MANY_PAIRS
+from ..results.several_runs import facts_together
+from ..results.tables import environment_notes, too_good
+from ..statistics.comparison import LARGER_IS_BETTER, Comparison
+from .again import again, again_each
+from .charts import MOST_AGENTS, chart_data
+from .document import as_list, document, header, images, notes, section, trouble
+from .tables import comparison_matrix, result_table, table
+
+__all__ = ["build_page"]
+
+EXPLAINED = (
+    "Intervals are 95 % for the mean over replications (Student's t), bands in the curves at each round by itself. The "
+    "lower bound is asymptotic: at finite T, regret can be lower. “Growth / bound's” is how fast regret grows from "
+    "round T/10 to T, per unit of ln t, divided by the growth of the bound. “Probably best” is the probability that "
+    "this agent has the lowest mean. It is above 90 % only where the agent is separated from all others."
+)
+
+
+def build_page(
+    opened: Log, summary: pd.DataFrame, drawn: Log, figures: Mapping[str, str], lacking: Sequence[str]
+) -> Html:
+    """Build the page of a run, or of several that are read as one.
+
+    Args:
+        opened: The log.
+        summary: Its `Log.summary`.
+        drawn: The part of it that figures show.
+        figures: SVG by kind of figure.
+        lacking: Why other kinds are missing.
+    """
+    runs, paths = [folder.facts() for folder in opened.folders], [folder.place for folder in opened.folders]
+    finished = summary["replications"].tolist() == [facts.replications for facts in opened.cells]
+    facts = runs[0] if len(runs) == 1 else facts_together(runs, finished=finished)
+    data, summary = chart_data(drawn), _with_growth_and_chance(opened, summary)
+    stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
+    results = [*(_answers(opened) if stopped.any() else []), *_environments(opened, data, summary, stopped)]
+    pictures = images(figures, lacking)
+    body = [
+        _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
+        *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
+        *results,
+        *notes([EXPLAINED, *environment_notes(opened.cells), *too_good(summary, opened.cells)]),
+        *notes([] if drawn is opened else [f"Figures show the best {MOST_AGENTS} agents."]),
+        *_sequential(opened),
+        *_left_out(facts),
+        *([section("More figures", *pictures)] if pictures else []),
+        *(again(facts, paths[0]) if len(runs) == 1 else again_each(paths)),
+    ]
+    return document(facts["experiment"]["name"], joined(body, "\n"), data)
+
+
+def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], contenders: pd.DataFrame) -> Html:
+    """Who won among the agents that play to the end, what was run, and the tools of the curves."""
+    chances = {
+        str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
+        for environment, rows in contenders.dropna(subset="chance_best_mean").groupby("environment", sort=False)
+    }
+    replications, horizon = (max(getattr(cell, name) for cell in opened.cells) for name in ("replications", "horizon"))
+    links = joined(html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments))
+    top = header(
+        facts,
+        who_won(chances, opened.column()),
+        f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
+        f"{count(len(opened.agent_labels), 'agent')}, {count(len(environments), 'environment')}",
+        html("<nav aria-label=environments>{links}</nav>", links=links) if len(environments) > 1 else Html(),
+        Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
+    )
+    return joined([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
+
+
+def _left_out(facts: Mapping[str, Any]) -> list[Html]:
+    """Pairs that cannot play, those of one agent and one reason together."""
+    groups = grouped(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
+    lines = [
+        f"{agent} on {', '.join(pair['environment'] for pair in pairs)}: {reason}"
+        for (agent, reason), pairs in groups.items()
+    ]
+    return [section("Left out", as_list(lines))] if lines else []
+
+
+def _answers(opened: Log) -> list[Html]:
+    """Samples and errors of agents that look for the best arm, as ``bandits show`` prints them: before any regret."""
+    return [
+        section(text.title.replace("   ", ": "), table(text.columns, ((name, cells) for name, *cells in text.rows)))
+        for text in answer_tables(opened.answers())
+    ]
+
+
+def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]) -> list[Html]:
+    column, pairs = opened.column(), grouped(_pairs(opened), lambda pair: pair.environment)
+    parts = []
+    for k, environment in enumerate(data["environments"]):
+        name = environment["name"]
+        mine = summary["environment"] == name
+        rows = summary[mine & ~stopped if (mine & ~stopped).any() else mine]
+        first = rows.iloc[0]
+        here = pairs.get(name)
+        played = rows[rows["replications"] > 0]
+        order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
+        compared = html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(here, order)) if here else ""
+        parts.append(
+            html(
+                '<section class=environment id="environment-{k}"><h2>{name}</h2><p>T = {t}{bound}</p>'
+                '<div class=curves data-environment="{k}"></div>{results}{compared}</section>',
+                k=k,
+                name=name,
+                t=f"{first.t:,}",
+                bound="" if np.isnan(first.bound) else f"; {first.bound_name} (asymptotic): {number(first.bound)}",
+                results=result_table(rows, column),
+                compared=compared,
+            )
+        )
+    return parts
+
+
+def _with_growth_and_chance(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:
+    """`Log.summary` with the slope over the bound's, and the chance that the mean is the best."""
+    if opened.column() == "regret":
+        slopes = opened.slope()[["cell", "ratio"]].rename(columns={"ratio": "slope_ratio"})
+        summary = summary.merge(slopes, on="cell", how="left")
+    else:
+        summary = summary.assign(slope_ratio=np.nan)
+    try:
+        best = opened.best()[["environment", "agent", "chance_best_mean"]]
+    except (BadParameter, NotLogged):
+        return summary.assign(chance_best_mean=np.nan)
+    return summary.merge(best, on=["environment", "agent"], how="left")
+
+
+def _pairs(opened: Log) -> list[Comparison]:
+    try:
+        return opened.comparisons(most=MANY_PAIRS)
+    except (BadParameter, NotLogged):
+        return []
+
+
+def _sequential(opened: Log) -> list[Html]:
+    try:
+        verdicts = opened.verdicts()
+    except NotLogged:  # a damaged part was skipped, and the page names it
+        return []
+    if verdicts is None:
+        return []
+    lines = [
+        f"{environment}: {line}" for environment, line in zip(verdicts["environment"], verdicts["line"], strict=True)
+    ]
+    caution = sequential_note(verdicts["alpha"].iloc[0], int(verdicts["replications"].min()))
+    return [section("Sequential test", html("<p>{caution}</p>", caution=caution), as_list(lines))]

@@ -1,0 +1,146 @@
+"""The page's tables: results and paired comparisons of each environment, and lists of facts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from ..._text.html import Html, html, joined
+from ..._text.numbers import interval, number, percent
+from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = ["comparison_matrix", "facts_table", "result_table", "table"]
+
+
+def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind: str = "results") -> Html:
+    """A table with a head for each column, and for each row its name and its cells."""
+    return html(
+        "<div class=wide><table class='{kind}'><thead><tr>{heads}</tr></thead><tbody>{body}</tbody></table></div>",
+        kind=kind,
+        heads=joined(html("<th scope=col>{head}</th>", head=head) for head in heads),
+        body=joined(
+            html(
+                "<tr><th scope=row>{name}</th>{cells}</tr>",
+                name=name,
+                cells=joined(html("<td>{cell}</td>", cell=cell) for cell in cells),
+            )
+            for name, cells in rows
+        ),
+    )
+
+
+def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
+    """Mean regret of each agent, the best first, with interval, median, ratio to the bound and rank.
+
+    Args:
+        rows: The rows of one environment in `Log.summary`, with ``slope_ratio`` of `Log.slope` and ``chance_best_mean``
+            of `Log.best`, both NaN where there is none.
+        column: What they summarise in place of regret.
+    """
+    columns = {f"mean {column}": [number(value) for value in rows[column]]}
+    columns["95 % interval"] = [interval(row.low, row.high) for row in rows.itertuples()]
+    columns["median"] = [number(row.median) for row in rows.itertuples()]
+    if rows["ratio"].notna().any():
+        columns["ratio to bound"] = [
+            f"{number(row.ratio, 3)} {interval(row.ratio_low, row.ratio_high, 3)}".removesuffix(" -")
+            for row in rows.itertuples()
+        ]
+    if rows["slope_ratio"].notna().any():
+        columns["growth / bound's"] = [number(round(row.slope_ratio, 6) + 0.0, 3) for row in rows.itertuples()]
+    if rows["chance_best_mean"].notna().any():
+        columns["probably best"] = [percent(row.chance_best_mean) for row in rows.itertuples()]
+    columns["replications"] = [f"{row.replications:,}" for row in rows.itertuples()]
+    columns["M rounds/s"] = [number(row.run_steps_per_s / 1e6, 3) for row in rows.itertuples()]
+    worth = rows[column].to_numpy() * cost_sign(column)
+    order = sorted(range(len(rows)), key=lambda i: (math.isnan(worth[i]), worth[i]))
+    agents = rows["agent"].tolist()
+    return table(["agent", *columns], [(agents[i], [values[i] for values in columns.values()]) for i in order])
+
+
+def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
+    """Every pair of agents: by how much the row's agent is better than the column's, and whether that is sure.
+
+    Where `bandits.Log.comparisons` left out pairs, those that are there in words.
+
+    Below it stand all pairs in words; the script shows the sentence of the cell that is pointed at.
+
+    Args:
+        pairs: Comparisons of one environment.
+        order: Agents, the best first.
+    """
+    if len(pairs) < pairs[0].family:
+        return html(
+            "<p class=note>{all} pairs are too many for a table. Those of {agent} are here, with p-values that are "
+            "corrected for all.</p>"
+            "<details><summary>{separated} of {count} separated</summary><ol class=lines>{lines}</ol></details>",
+            all=f"{pairs[0].family:,}",
+            agent=pairs[0].agent,
+            separated=sum(pair.separated for pair in pairs),
+            count=len(pairs),
+            lines=_lines(pairs),
+        )
+    better, worse = _signs(pairs[0])
+    return html(
+        "<div class=comparison><div class=wide><table class=matrix>"
+        "<thead><tr><th scope=col>row − column</th>{heads}</tr></thead><tbody>{body}</tbody></table></div>"
+        "<p class=sentence aria-live=polite></p>"
+        "<p class=note>Difference of mean {what}, row minus column, {how}. "
+        "<span class=better>{better}</span> the row's agent is better, <span class=worse>{worse}</span> worse, "
+        "<span class=open>(±)</span> not separated; pairs separated: {separated} of {all}, at alpha = "
+        "{alpha} (t tests, Holm's correction over these pairs).</p>"
+        "<details><summary>Comparisons in words ({all})</summary><ol class=lines>{lines}</ol></details></div>",
+        heads=joined(
+            html('<th scope=col title="{agent}">{j}</th>', agent=agent, j=j) for j, agent in enumerate(order, 1)
+        ),
+        body=joined(_matrix_rows(pairs, order)),
+        what=pairs[0].column,
+        better=better,
+        worse=worse,
+        how="paired, on shared noise" if all(pair.paired for pair in pairs) else "without pairs where noise differs",
+        separated=sum(pair.separated for pair in pairs),
+        all=len(pairs),
+        alpha=f"{pairs[0].alpha:g}",
+        lines=_lines(pairs),
+    )
+
+
+def _lines(pairs: Sequence[Comparison]) -> Html:
+    return joined(html("<li>{line}</li>", line=pair.line) for pair in pairs)
+
+
+def _matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[Html]:
+    rank = {agent: i for i, agent in enumerate(order)}
+    cells: dict[tuple[int, int], Html] = {}
+    for k, pair in enumerate(pairs):
+        i, j = rank[pair.agent], rank[pair.other]
+        kinds = ("better", "worse") if pair.separated else ("open", "open")
+        for at, kind, sign in zip(((i, j), (j, i)), kinds, _signs(pair), strict=True):
+            cells[at] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=_difference(pair, sign))
+    for i, agent in enumerate(order):
+        row = joined(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
+        yield html("<tr><th scope=row>{n} {agent}</th>{row}</tr>", n=i + 1, agent=agent, row=row)
+
+
+def _signs(pair: Comparison) -> tuple[str, str]:
+    """Of the difference where the row's agent is better, and where it is worse."""
+    return ("+", "−") if pair.column in LARGER_IS_BETTER else ("−", "+")
+
+
+def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:
+    """Names and values, one pair a row."""
+    pairs = facts.items() if isinstance(facts, Mapping) else facts
+    rows = joined(html("<tr><th scope=row>{k}</th><td>{v}</td></tr>", k=k, v=v) for k, v in pairs)
+    return html("<div class=wide><table class=facts><tbody>{rows}</tbody></table></div>", rows=rows)
+
+
+def _difference(pair: Comparison, sign: str) -> str:
+    if math.isnan(pair.gain) or math.isnan(pair.p):
+        return "-"
+    if pair.gain == 0:
+        return "="
+    gain = f"{sign}{number(abs(pair.gain), 3)}"
+    return gain if pair.separated else f"({gain})"

@@ -1,0 +1,58 @@
+"""Texts that trials kept, as words on a ground that is the paler the later they came."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ..._text.html import Html, html, joined
+from ..._text.numbers import count_text
+from ..results.trial_log import NeuralLog
+from ..results.trials.claims import by_task, representatives
+
+__all__ = ["written_texts"]
+
+Text = Sequence[tuple[str, float]]
+
+SHADES = 6  # classes w0 (first) to w5 (last) of page.css
+MOST = 3  # texts of each method
+EXPLAINED = "Texts that each method wrote. Words on a strong ground came first, those on a pale one last:"
+
+
+def written_texts(opened: NeuralLog) -> list[Html]:
+    """A section with some texts of the best variant of each method; none where no trial kept any."""
+    parts = []
+    for variants in by_task(opened.variants()):
+        written = [
+            html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=joined(map(_text, texts)))
+            for method, variant in representatives(opened, variants).items()
+            if (texts := _first(opened.texts(variant.first)))
+        ]
+        if written:
+            parts.append(
+                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=joined(written))
+            )
+    if not parts:
+        return []
+    legend = joined(html("<span class=w{shade}>{name}</span>", shade=i, name=i + 1) for i in range(SHADES))
+    explained = html("<p class=note>{line} <span class=legend>{legend}</span></p>", line=EXPLAINED, legend=legend)
+    return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=joined(parts))]
+
+
+def _first(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
+    return [texts[replication] for texts in saved.values() for replication in sorted(texts)[:MOST]]
+
+
+def _text(text: Text) -> Html:
+    """One text: each word in the shade of its number, which a mouse that rests on it shows."""
+    numbers = [came for _, came in text]
+    first, last = min(numbers, default=0.0), max(numbers, default=0.0)
+    words = (
+        html(
+            "<span class=w{shade} title='{came}'>{word}</span>",
+            shade=min(int(SHADES * (came - first) / (last - first)), SHADES - 1) if last > first else 0,
+            came=count_text(came),
+            word=word,
+        )
+        for word, came in text
+    )
+    return html("<p>{words}</p>", words=joined(words))

@@ -1,0 +1,208 @@
+"""The page of a neural run: what it says of the claim, quality against work, pictures; and all numbers, folded."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from ..._text.html import Html, html, joined
+from ..._text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
+from ..._text.wording import count
+from ...errors import DamagedPart, NotLogged
+from ..results.trial_log import NeuralLog
+from ..results.trials.claims import Outcome, in_one_sentence, outcomes_of
+from ..results.trials.summaries import ranked
+from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
+from .again import again
+from .document import as_list, document, fold, header, images, notes, section, trouble
+from .tables import facts_table, table
+from .texts import written_texts
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = ["build_neural_page", "neural_figures"]
+
+FIGURES: Mapping[str, str] = {  # by kind, what is said below it
+    "quality": "Mean with 95 % interval; a line joins the best of each method. Grey: controls, for reference.",
+    "pictures": "What each method made of the same replication; of several variants the best.",
+    "differences": "Paired differences with 95 % intervals; right of 0 is better. Hollow: not separated from the "
+    "reference (Holm, 5 %). Grey squares are controls; one far outside stands as an arrow at the edge.",
+    "metrics-by-step": "Mean with pointwise 95 % interval.",
+}
+HOW_SURE = "Intervals are 95 % and of each pair alone. Separated: at 5 %, corrected by Holm for the pairs of a task."
+NO_ANSWER = (
+    "This run has no answer. No two trials of a task have a metric of which it is known whether more or less is "
+    "better: name it in the class of the trial, in larger_is_better or smaller_is_better."
+)
+OPEN = ("quality", "pictures")  # the others are folded
+
+
+def neural_figures(opened: NeuralLog) -> dict[str, str]:
+    """SVG of each kind of figure that the run holds."""
+    from ..plots.files import as_svg
+    from ..plots.trials.gains import draw_gains
+    from ..plots.trials.pictures import draw_pictures
+    from ..plots.trials.quality import draw_quality
+    from ..plots.trials.steps import draw_steps
+
+    drawn = {}
+    for kind, draw in zip(FIGURES, (draw_quality, draw_pictures, draw_gains, draw_steps), strict=True):
+        try:
+            drawn[kind] = as_svg(draw(opened))
+        except DamagedPart:
+            raise
+        except NotLogged:
+            continue
+    return drawn
+
+
+def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
+    """Build the page of a neural run: who won, the claim, quality against work, pictures; then all else, folded.
+
+    Args:
+        opened: Its log.
+        facts: What run.json holds.
+        path: Run folder.
+        figures: SVG by kind of figure.
+    """
+    comparisons = _comparisons(opened)
+    outcomes = outcomes_of(opened, comparisons)
+    body = [
+        header(facts, f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER, _size(facts)),
+        *trouble(facts, opened.damaged),
+        _claim(facts["experiment"].get("claim"), outcomes),
+        *_drawn(figures, OPEN),
+        *written_texts(opened),
+        section(
+            "All numbers",
+            *_folded(opened, comparisons),
+            *_drawn(figures, [kind for kind in FIGURES if kind not in OPEN]),
+            *_trainings(opened),
+        ),
+        *([section("Notes", as_list(facts["notes"]))] if facts.get("notes") else []),
+        *again(facts, path),
+    ]
+    return document(facts["experiment"]["name"], joined(body, "\n"), {})
+
+
+def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
+    """The claim of the experiment, and what came out in each task."""
+    parts = [html("<p><b>Claim:</b> {claim}</p>", claim=claim)] if claim else []
+    parts += notes([HOW_SURE] if outcomes else [])
+    if len(outcomes) > 1:
+        parts.append(fold("Task by task", as_list([f"{outcome.task}: {outcome.line}" for outcome in outcomes])))
+    return html("<section>{parts}</section>", parts=joined(parts))
+
+
+def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
+    """Figures of these kinds, with what is said of them."""
+    parts = []
+    for kind in kinds:
+        if kind in figures:
+            drawn = joined(images({kind: figures[kind]}, [FIGURES[kind]]))
+            parts.append(drawn if kind in OPEN else fold(kind.replace("-", " ").capitalize(), drawn))
+    return parts
+
+
+def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
+    """A fold for each metric, the most telling first, with a table for each task; and one for what it cost."""
+    summary, (labels, shared) = opened.summary(), opened.short_labels()
+    names = {
+        variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
+        for variant in opened.variants()
+    }
+    metrics, folds, same = summary[~summary["count"].astype(bool)], [], []  # same: what tells no trial from another
+    for metric in ranked(opened, opened.variants()):
+        mine = metrics[metrics["metric"] == metric]
+        if len(mine) > 1 and mine.groupby("task")["mean"].nunique().max() <= 1:
+            same.append(
+                f"{metric} ({' to '.join(dict.fromkeys(map(number, (mine['mean'].min(), mine['mean'].max()))))})"
+            )
+            continue
+        tables = []
+        for task, rows in mine.groupby("task", sort=False):
+            pairs = [pair for pair in comparisons if (pair.column, pair.task) == (metric, task)]
+            tables.append(_metric(str(task), rows, names, pairs))
+        folds.append(fold(metric, *tables))
+    if same:
+        folds += notes([f"The same for every trial of a task: {', '.join(same)}."])
+    costs = _counts(summary[summary["count"].astype(bool)])
+    folds += [fold("What it cost", *costs)] if costs else []
+    how = (
+        f"{interval_note(metrics)} Differences are paired. p-values are corrected by Holm over the comparisons of each "
+        f"metric and task.{' ' + CROSSED_NOTE if any(pair.pairs for pair in comparisons) else ''}"
+    )
+    return folds + notes([*(f"All of {parameters}" for parameters in shared), how])
+
+
+def _size(facts: Mapping[str, Any]) -> str:
+    trials = count(len(facts["experiment"]["trials"]), "trial")
+    if tuned := facts.get("tuned"):
+        return f"{trials}, {tuned['budget']:,} replications for the best {tuned['metric']}"
+    return f"{trials}, {count(facts['experiment']['replications'], 'replication')}"
+
+
+def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
+    """A metric of every variant of a task, with its difference to the reference where there is one."""
+    reference = reference_of(pairs)
+    heads = ["trial", "mean", "95 % interval"]
+    heads += [f"better than {reference} by", "95 % interval", "p (Holm)"] if reference else ["median", "step"]
+    heads += ["replications", "networks", "s per replication"]
+    gains = {} if reference is None else gains_over(pairs, reference)
+    body = []
+    for row in rows.itertuples():
+        cells: list[str] = [number(row.mean), interval(row.low, row.high)]
+        cells += _gain(gains.get(row.trial)) if reference else [number(row.median), f"{row.step:,}"]
+        body.append((names[row.cell], [*cells, f"{row.replications:,}", row.networks, number(row.seconds, 3)]))
+    return html(
+        "<h3>{task}</h3>{table}{pairs}", task=task, table=table(heads, body, "results trials"), pairs=_pairs(pairs)
+    )
+
+
+def _gain(gain: Gain | None) -> list[str]:
+    if gain is None:
+        return ["reference", "", ""]
+    mean, low, high = with_error(gain.mean, gain.low, gain.high)
+    p = "-" if math.isnan(gain.p) else p_value(gain.p).removeprefix("p = ").removeprefix("p ")
+    return [html("<b>{mean}</b>", mean=mean) if gain.separated else mean, f"[{low}, {high}]", p]
+
+
+def _comparisons(opened: NeuralLog) -> list[Comparison]:
+    try:
+        return opened.comparisons()
+    except NotLogged:
+        return []
+
+
+def _pairs(comparisons: Sequence[Comparison]) -> Html:
+    if not comparisons:
+        return Html()
+    separated, alpha = sum(pair.separated for pair in comparisons), comparisons[0].alpha
+    title = f"{separated} of {len(comparisons)} pairs separated at alpha = {alpha:g}"
+    return fold(title, as_list([pair.line for pair in comparisons]))
+
+
+def _counts(rows: pd.DataFrame) -> list[Html]:
+    """What each variant cost: the counts that it logged, which nobody tests."""
+    parts = []
+    for task, mine in rows.groupby("task", sort=False):
+        means = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)
+        body = [(str(row[0]), map(count_text, row[1:])) for row in means.itertuples()]
+        parts.append(
+            html("<h3>{task}</h3>{table}", task=task, table=table(["trial", *means.columns], body, "results trials"))
+        )
+    return parts
+
+
+def _trainings(opened: NeuralLog) -> list[Html]:
+    """The models that trials used, with what they were measured to be."""
+    lines = []
+    for facts in opened.cells:
+        if facts.kind != "training":
+            continue
+        last = opened.rows(facts).to_pandas().groupby("metric")["value"].last()
+        measured = ", ".join(f"{name} {number(value)}" for name, value in last.items())
+        lines.append((facts.trial, f"{measured or 'not trained yet'} ({number(facts.seconds, 3)} s)"))
+    return [fold("Trained models", facts_table(lines))] if lines else []

@@ -1,0 +1,82 @@
+"""Write the report into the run folder."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from ...errors import DamagedPart, NotLogged, RunFolderError, UsageError
+from ..plots import as_svg, draw, kinds_for
+from ..results.cells import by_environment
+from ..results.log import Log, load
+from ..results.trial_log import NeuralLog
+from .charts import leaders
+from .page import build_page
+from .trials import build_neural_page, neural_figures
+
+__all__ = ["write_report", "write_report_of"]
+
+INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
+
+
+def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> str:
+    """Write ``report.html`` into a run folder, with a drawing of each figure that its script does not draw.
+
+    The drawings lie in ``figures/<kind>.svg``, and on the page. Returns the page's path. Several runs are read as
+    one, as by `bandits.load`; their report lies in the folder ``together`` of the first.
+
+    Raises:
+        UsageError: The runs are several, and neural, or recorded at different rounds.
+        DamagedPart: A log file is damaged, and damaged files are not skipped.
+        RunFolderError: There is no such run.
+        StoreError: It cannot be written to.
+    """
+    return write_report_of(load(place, skip_damaged=skip_damaged), place)
+
+
+def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path]) -> str:
+    """Write the report of a log that was opened from ``place``: see `write_report`."""
+    folder, *others = opened.folders
+    if isinstance(opened, NeuralLog):
+        if others:
+            raise UsageError(f"{place} stands for {len(opened.folders)} neural runs: write a report of each")
+        figures = neural_figures(opened)
+        page = build_neural_page(opened, folder.facts(), folder.place, figures)
+    else:
+        _check_rounds(opened)
+        summary = opened.summary()
+        drawn = leaders(opened, summary)
+        figures, lacking = _figures(drawn)
+        page = build_page(opened, summary, drawn, figures, lacking)
+    below = "together/" if others else ""
+    for kind, svg in figures.items():
+        folder.write(f"{below}figures/{kind}.svg", svg.encode())
+    folder.write(f"{below}report.html", page.encode())
+    return f"{folder.place}/{below}report.html"
+
+
+def _check_rounds(opened: Log) -> None:
+    """The curves of an environment share one axis of rounds."""
+    for environment, cells in by_environment(opened.cells).items():
+        if len(runs := {facts.checkpoints.tobytes(): facts.run for facts in cells}) > 1:
+            raise UsageError(
+                f"{' and '.join(runs.values())} recorded {environment} at different rounds: write a report of each, "
+                "or compare them with 'bandits compare --at ROUND'"
+            )
+
+
+def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
+    """SVG of each other kind of figure that the run holds, and why the rest is missing."""
+    drawn, lacking = {}, []
+    for kind in kinds_for(opened):
+        if kind in INTERACTIVE:
+            continue
+        try:
+            drawn[kind] = as_svg(draw(opened, kind))
+        except DamagedPart:
+            raise
+        except RunFolderError:  # nothing is finished: the page says so at each environment
+            continue
+        except NotLogged as error:
+            lacking.append(f"No figure of the {kind}: {error}.")
+    return drawn, lacking

@@ -1,0 +1,275 @@
+"""What is known of cells without reading their logs: the rows of cells.parquet."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import numpy as np
+import pyarrow as pa
+
+from ...errors import BadParameter, did_you_mean
+from ...protocol import Bound, IntArray
+from .grouping import grouped
+from .trials.variants import READINGS
+
+__all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
+
+
+class Source(NamedTuple):
+    """A logged cell within one that pools several seeds: its key, its seed, and what is added to its replications."""
+
+    cell: str
+    seed: str
+    offset: int
+
+
+@dataclass(frozen=True)
+class CellFacts:
+    """Facts about a cell: one row of cells.parquet.
+
+    Attributes:
+        cell: Key.
+        environment, agent: Labels.
+        environment_name, agent_name: Registered names.
+        horizon: Number of rounds T.
+        checkpoints: Rounds recorded, (C,).
+        replications: Number of replications declared.
+        bound: Lower bound; None if unknown, or if each replication has its own instance.
+        more_bounds: More bounds, which hold only for some agents.
+        n_learners: Number of learners in a population; None for a single learner.
+        learners: Log rows for each (replication, t): the learners of a population that was logged apart, else 1.
+        seconds: Core seconds per replication; NaN if unknown.
+        seed, streams: Seed of all randomness, as text (it has 64 bits), and version of the random streams.
+        environment_parameters, agent_parameters: Every parameter, as plain data.
+        run: Run folder; empty for a log in memory.
+        shares_outside_network: Whether learners share data outside the network, uncounted; None for a single learner,
+            or if the run does not say.
+        fewest_samples: Lower bound on the mean number of samples of any agent that errs as rarely; None if unknown, or
+            if the agent looks for no best arm.
+        regret_unknown: Whether nobody knows the regret: the log has rewards alone.
+        block: Replications that each log row stands for.
+        note: What one must know of the environment to read its results; None where there is nothing.
+        pooled: Where runs of several seeds are read as one, the cells that it is made of; ``seed`` is like "1+2" then.
+        shared_seed: There, a seed that all agents of the environment have played, if there is one.
+    """
+
+    cell: str
+    environment: str
+    agent: str
+    environment_name: str
+    agent_name: str
+    horizon: int
+    checkpoints: IntArray
+    replications: int
+    bound: Bound | None
+    seconds: float = float("nan")
+    more_bounds: tuple[Bound, ...] = ()
+    n_learners: int | None = None
+    learners: int = 1
+    seed: str = ""
+    environment_parameters: Mapping[str, Any] = field(default_factory=dict)
+    agent_parameters: Mapping[str, Any] = field(default_factory=dict)
+    run: str = ""
+    streams: int = 0
+    shares_outside_network: bool | None = None
+    fewest_samples: float | None = None
+    regret_unknown: bool = False
+    note: str | None = None
+    block: int = 1
+    pooled: tuple[Source, ...] = ()
+    shared_seed: str = ""
+
+    @property
+    def sources(self) -> tuple[Source, ...]:
+        """The logged cells that hold its replications."""
+        return self.pooled or (Source(self.cell, self.seed, 0),)
+
+    @property
+    def noise(self) -> str:
+        """Cells with the same value, on the same environment, have the same noise in each replication."""
+        return f"{self.shared_seed or self.seed} ({self.streams})"
+
+    @property
+    def environment_identity(self) -> tuple[str, str]:
+        """The environment without its title. Cells with the same value and seed play the same instance."""
+        return self.environment_name, json.dumps(self.environment_parameters, sort_keys=True)
+
+    def name_of(self, kind: str) -> str:
+        """Return the registered name of the "agent" or the "environment"."""
+        return self.agent_name if kind == "agent" else self.environment_name
+
+    def parameters_of(self, kind: str) -> Mapping[str, Any]:
+        """Return the parameters of the "agent" or the "environment"."""
+        return self.agent_parameters if kind == "agent" else self.environment_parameters
+
+    def checkpoint(self, at: int | None) -> int:
+        """Return the given round, by default the horizon.
+
+        Raises:
+            BadParameter: The round was not recorded, or it is no number.
+        """
+        if isinstance(at, Sequence | np.ndarray):
+            raise BadParameter(f"at must be one round, got {at!r:.60}: leave it out for all")
+        t = self.horizon if at is None else at
+        if t not in self.checkpoints:
+            nearest = int(self.checkpoints[np.argmin(np.abs(self.checkpoints - t))])
+            raise BadParameter(f"round {t} was not recorded; the nearest checkpoint is {nearest}")
+        return t
+
+    def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
+        """Return the lower bound, or another one, at a recorded round; NaN if it is unknown."""
+        bound = bound or self.bound
+        return float("nan") if bound is None else float(bound.at(np.array([self.checkpoint(at)]))[0])
+
+    def position(self, at: int | None) -> int:
+        """Return the position of a round among the checkpoints; see `checkpoint`."""
+        return int(np.searchsorted(self.checkpoints, self.checkpoint(at)))
+
+
+def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellFacts]:
+    """Facts of each row of cells.parquet, with the timing and the version of the random streams from run.json."""
+    facts = []
+    for row in table.to_pylist():
+        bound = None
+        if row["bound_constants"] is not None:
+            allocation = row.get("bound_allocation")  # older runs have no such column
+            bound = Bound(
+                row["bound_name"],
+                np.array(row["bound_constants"]),
+                tuple(row["bound_starts"]),
+                None if allocation is None else np.array(allocation),
+            )
+        facts.append(
+            CellFacts(
+                cell=row["cell"],
+                environment=row["environment"],
+                agent=row["agent"],
+                environment_name=row["environment_name"],
+                agent_name=row["agent_name"],
+                horizon=row["horizon"],
+                checkpoints=np.array(row["checkpoints"], dtype=np.int64),
+                replications=row["replications"],
+                bound=bound,
+                seconds=seconds_each(timing, row["cell"]),
+                more_bounds=tuple(
+                    Bound(more["name"], np.array(more["constants"]), tuple(more["starts"]))
+                    for more in json.loads(row.get("more_bounds") or "[]")
+                ),
+                n_learners=row.get("n_learners"),
+                learners=row.get("learners") or 1,
+                seed=row["seed"],
+                environment_parameters=json.loads(row["environment_parameters"]),
+                agent_parameters=json.loads(row["agent_parameters"]),
+                run=run,
+                streams=streams,
+                shares_outside_network=row.get("shares_outside_network"),  # older runs have no such column
+                fewest_samples=row.get("fewest_samples"),  # nor this, nor what follows
+                regret_unknown=bool(row.get("regret_unknown")),
+                note=row.get("note"),
+                block=row.get("block") or 1,
+            )
+        )
+    return facts
+
+
+def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
+    """Seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
+    spent = timing.get(cell, {})
+    return float(spent["seconds"] / spent["replications"]) if spent.get("replications") else float("nan")
+
+
+_THEORY = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples", "note")
+
+
+def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -> dict[str, list[str]]:
+    """By cell, one line for each column of cells.parquet that says other than the declaration.
+
+    Columns that older runs lack are left out, and so is what a later version may know better: what a trial says of its
+    metrics, and without the ``same_code`` what theory says of an environment. Bounds may differ by rounding: other
+    versions of a solver computed them.
+    """
+    known_better = READINGS if same_code else (*READINGS, *_THEORY)
+    then = {row["cell"]: row for row in recorded.to_pylist()}
+    lines = {}
+    for row in declared.to_pylist():
+        stored = then.get(row["cell"])
+        if stored is None:
+            lines[row["cell"]] = ["cells.parquet lacks it: that file was changed, or another version made this run"]
+            continue
+        lines[row["cell"]] = [
+            f"cells.parquet says {name} = {stored[name]!r:.80}, and the declaration gives {value!r:.80}"
+            for name, value in row.items()
+            if name in stored and name not in known_better and not _agree(*_as_data(name, stored[name], value))
+        ]
+    return lines
+
+
+def _as_data(column: str, *values: Any) -> Sequence[Any]:
+    """Parameters are JSON, in which the order of names means nothing: another version may declare them in another."""
+    if column.endswith("parameters"):
+        with suppress(TypeError, ValueError):  # what is no JSON differs as it is
+            return [json.loads(value) for value in values]
+    return values
+
+
+def _agree(stored: Any, declared: Any) -> bool:
+    if isinstance(stored, list) and isinstance(declared, list):
+        return len(stored) == len(declared) and all(map(_agree, stored, declared))
+    if isinstance(stored, float) and isinstance(declared, float):
+        return bool(np.isclose(stored, declared, rtol=1e-6, equal_nan=True))
+    return bool(stored == declared)
+
+
+def choose(
+    cells: Sequence[CellFacts], agents: Sequence[str] | None = None, environments: Sequence[str] | None = None
+) -> list[CellFacts]:
+    """Cells of the agents and environments asked for, by default all.
+
+    Each is called by its label, by what stands there before ":" or "(", or by its registered name.
+
+    Raises:
+        BadParameter: There is none of that name.
+    """
+    chosen = list(cells)
+    for kind, asked in (("agent", agents), ("environment", environments)):
+        if asked is None:
+            continue
+        asked = [asked] if isinstance(asked, str) else asked
+        known: set[str] = set().union(*(_names(facts, kind) for facts in cells))
+        for name in asked:
+            if name not in known:
+                there = ", ".join(dict.fromkeys(getattr(facts, kind) for facts in cells))
+                remedy = did_you_mean(name, known) or f" There are: {there}."
+                raise BadParameter(f"no {kind} of this run is called '{name}'.{remedy}")
+        chosen = [facts for facts in chosen if _names(facts, kind) & set(asked)]
+    return chosen
+
+
+def _names(facts: CellFacts, kind: str) -> set[str]:
+    label = getattr(facts, kind)
+    return {label, re.split("[:(]", label)[0].strip(), facts.name_of(kind)}
+
+
+def by_environment(cells: Sequence[CellFacts]) -> dict[str, list[CellFacts]]:
+    """Cells of each environment, in order."""
+    return grouped(cells, lambda facts: facts.environment)
+
+
+def varied(cells: Sequence[CellFacts]) -> dict[str, list[Any]]:
+    """Parameters that differ between cells, such as ``environment.gap`` and ``agent.c``: the value of each cell.
+
+    None where a cell's environment or agent has no such parameter. It is what ``Experiment.sweep`` varied, and
+    whatever else differs.
+    """
+    values: dict[str, list[Any]] = {}
+    for kind in ("environment", "agent"):
+        parameters = [facts.parameters_of(kind) for facts in cells]
+        for name in dict.fromkeys(name for own in parameters for name in own):
+            if len({json.dumps(own[name]) for own in parameters if name in own}) > 1:
+                values[f"{kind}.{name}"] = [own.get(name) for own in parameters]
+    return values

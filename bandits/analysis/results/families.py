@@ -1,0 +1,251 @@
+"""Cells that differ in one parameter, as ``Experiment.sweep`` makes them: panels, curves and points on them.
+
+A figure draws them so, and a pivot table has a row for each curve of each panel.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+from ...errors import BadParameter, did_you_mean
+from .cells import CellFacts, varied
+from .grouping import grouped
+from .records import Records
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = ["Families", "Point", "families", "pivot", "shown_value"]
+
+
+@dataclass(frozen=True)
+class Point:
+    """Where a cell belongs: its panel, its curve there, and its parameter's value; None if that does not vary."""
+
+    panel: str
+    curve: str
+    value: Any
+    facts: CellFacts
+
+    def family(self, kind: str) -> str:
+        """What varies: an environment's panel, or an agent's curve."""
+        return self.panel if kind == "environment" else self.curve
+
+
+@dataclass(frozen=True)
+class Families:
+    """Cells by panel and curve.
+
+    Attributes:
+        parameter: Name of the parameter alone.
+        kind: "environment" or "agent".
+        owner: Registered name of what has it, where that is one; else empty.
+        points: One for each cell.
+        values: The values that it takes, in order.
+    """
+
+    parameter: str
+    kind: str
+    owner: str
+    points: list[Point]
+    values: list[Any]
+
+    @property
+    def numeric(self) -> bool:
+        """Whether all values are numbers."""
+        return all(isinstance(value, int | float) and not isinstance(value, bool) for value in self.values)
+
+
+def families(cells: Sequence[CellFacts], target: str) -> Families:
+    """Sort the cells of a log by a parameter.
+
+    Args:
+        cells: The cells.
+        target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
+
+    Raises:
+        BadParameter: There is no such parameter, or it takes one value only.
+    """
+    kind, owner, parameter = _meant(cells, target)
+    points = _points(cells, kind, owner, parameter)
+    of_family = _of_family(points, kind)
+    if max(map(len, of_family.values()), default=0) < 2:
+        only = sorted(set().union(*of_family.values())) if of_family else []
+        raise BadParameter(_not_varied(cells, target, kind, parameter, only))
+    points = _joined(points) if kind == "environment" else points
+    fixed = {family for family, values in of_family.items() if len(values) < 2}
+    points = [p if p.family(kind) not in fixed else Point(*_names(p.facts), None, p.facts) for p in points]
+    values = {json.dumps(point.value): point.value for point in points if point.value is not None}
+    owners = {point.facts.name_of(kind) for point in points if point.value is not None}
+    sweep = Families(parameter, kind, owners.pop() if len(owners) == 1 else "", points, list(values.values()))
+    if sweep.numeric:
+        sweep.values.sort()
+    return sweep
+
+
+def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
+    """Return the means of a sweep: one row per agent and environment, one column per value of a parameter.
+
+    An agent without the parameter has the same mean in every column.
+
+    Args:
+        log: What was logged.
+        against: The parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``.
+        at: Round; by default the horizon. It must be a checkpoint.
+        column: Log column; by default regret, or reward where the regret is unknown.
+
+    Raises:
+        BadParameter: There is no such parameter, or it does not vary.
+    """
+    import pandas as pd
+
+    sweep, column = families(log.cells, against), log.column(column)
+    own = {}  # of agents that were not swept, and have one value
+    if against.startswith("agent."):
+        own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
+        known = {json.dumps(value): value for value in (*sweep.values, *own.values()) if value is not None}
+        sweep = replace(sweep, values=list(known.values()))
+        if sweep.numeric:
+            sweep.values.sort()
+    names = sweep.values if sweep.numeric else [shown_value(value) for value in sweep.values]
+    rows: dict[tuple[str, str], dict[Any, float]] = {}
+    for point in sweep.points:
+        if point.value is None and sweep.kind == "environment":
+            continue
+        _, values = log.evidence(point.facts, column, point.facts.checkpoint(at))
+        mean = float(values.mean()) if len(values) else math.nan
+        value = own.get(point.facts.cell, point.value)
+        here = names if value is None else [names[sweep.values.index(value)]]
+        row = rows.setdefault((point.panel, point.curve), {})
+        if row.keys() & set(here):
+            raise BadParameter(
+                f"{point.curve} was played twice with {against} = {here[0]}, in ways that no table can tell apart: "
+                "look at one run at a time"
+            )
+        row.update(dict.fromkeys(here, mean))
+    index = pd.MultiIndex.from_tuples(rows, names=["environment", "agent"])
+    return pd.DataFrame(list(rows.values()), index=index, columns=pd.Index(names, name=against))
+
+
+def shown_value(value: Any) -> str:
+    """A parameter's value as a label shows it."""
+    text = value if isinstance(value, str) else json.dumps(value)
+    return text if len(text) <= 24 else text[:20] + " ..."
+
+
+def _joined(points: Sequence[Point]) -> list[Point]:
+    """Put an agent whose parameters change with the environment's value, as in a joint sweep, on one curve."""
+    groups = grouped(points, lambda point: (point.panel, point.facts.agent_name))
+    called = {}
+    for (panel, agent), members in groups.items():
+        curves, values = [point.curve for point in members], {json.dumps(point.value) for point in members}
+        if len(set(curves)) == len(values) == len(members) > 1:
+            called[panel, agent] = _called(curves, agent)
+    return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
+
+
+def _of_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
+    """The values of a parameter, as JSON, within each family: it varies where one has two."""
+    groups = grouped((point for point in points if point.value is not None), lambda point: point.family(kind))
+    return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
+
+
+def _axes(cells: Sequence[CellFacts]) -> list[str]:
+    """The parameters that make an axis, such as ``agent.c``: those that only differ from agent to agent do not."""
+    axes = []
+    for target in varied(cells):
+        kind, _, parameter = target.partition(".")
+        points = _points(cells, kind, "", parameter)
+        if any(len(values) > 1 for values in _of_family(points, kind).values()):
+            axes.append(target)
+    return axes
+
+
+def _names(facts: CellFacts) -> tuple[str, str]:
+    return facts.environment, facts.agent
+
+
+def _meant(cells: Sequence[CellFacts], target: str) -> tuple[str, str, str]:
+    """Kind, registered name (or nothing) and name of the parameter that is meant.
+
+    Raises:
+        BadParameter: There is none.
+    """
+    every = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
+    known = [f"{kind}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
+    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in every for name in facts.parameters_of(kind)]
+    if target not in known and target not in owned:
+        axes = _axes(cells)
+        raise BadParameter(
+            f"no environment or agent of this run has the parameter '{target}'."
+            f"{did_you_mean(target, [*axes, *known, *owned])} Those that vary: {', '.join(axes) or 'none'}."
+        )
+    first, _, parameter = target.partition(".")
+    if target in known:
+        return first, "", parameter
+    return "environment" if any(facts.environment_name == first for facts in cells) else "agent", first, parameter
+
+
+def _points(cells: Sequence[CellFacts], kind: str, owner: str, parameter: str) -> list[Point]:
+    """Where each cell belongs."""
+    groups = grouped(cells, lambda facts: facts.name_of(kind))
+    apart = {name: _apart(alike, kind, parameter) for name, alike in groups.items() if owner in ("", name)}
+    called = {name: _called([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
+    points = []
+    for facts in cells:
+        name = facts.name_of(kind)
+        value = facts.parameters_of(kind).get(parameter) if name in apart else None
+        panel, curve = _names(facts)
+        if value is not None:
+            label = _label(called[name], facts, kind, apart[name])
+            panel, curve = (label, curve) if kind == "environment" else (panel, label)
+        points.append(Point(panel, curve, value, facts))
+    return points
+
+
+def _apart(alike: Sequence[CellFacts], kind: str, parameter: str) -> dict[str, list[Any] | None]:
+    """What else than the parameter tells cells of one registered name apart.
+
+    Of what changes in step with it, as in a joint sweep, all its values: it tells nothing apart.
+    """
+    others = [_settings(facts, kind) for facts in alike]
+    apart: dict[str, list[Any] | None] = {}
+    for name in dict.fromkeys(name for settings in others for name in settings if name != parameter):
+        pairs = {(json.dumps(settings.get(parameter)), json.dumps(settings.get(name))) for settings in others}
+        values = {json.dumps(settings.get(name)): settings.get(name) for settings in others}
+        if len(values) > 1:
+            in_step = len(pairs) == len(values) == len({value for value, _ in pairs}) and name not in ("seed", "T")
+            apart[name] = list(values.values()) if in_step else None
+    return apart
+
+
+def _settings(facts: CellFacts, kind: str) -> dict[str, Any]:
+    """All that can tell two cells of one registered name apart."""
+    return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
+
+
+def _called(labels: Sequence[str], name: str) -> str:
+    """What all labels have before their parameters in brackets, such as a title; else the registered name."""
+    titles = {label.rpartition("(")[0].strip() for label in labels}
+    return (titles.pop() if len(titles) == 1 else "") or name
+
+
+def _label(name: str, facts: CellFacts, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
+    """The name, and whatever tells cells of that name apart."""
+    settings = _settings(facts, kind)
+    inside = [f"{name}={shown_value(apart[name] or settings[name])}" for name in settings if name in apart]
+    return f"{name}({', '.join(inside)})" if inside else name
+
+
+def _not_varied(cells: Sequence[CellFacts], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
+    """Why there is no curve, and what to do."""
+    elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
+    name = next(facts.name_of(kind) for facts in cells if parameter in facts.parameters_of(kind))
+    vary = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
+    much = f"is {values[0]} throughout" if len(values) == 1 else f"takes one value for each {kind}"
+    much = much if values else "is null throughout"
+    return f"{target} {much}: run with --sweep '{name}.{parameter}=[...]' to vary it{vary}"

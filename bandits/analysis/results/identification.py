@@ -1,0 +1,98 @@
+"""Results of agents that look for the best arm: samples, errors, and the fewest samples that any agent needs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from ..._text.numbers import interval, number
+from ..._text.tables import TextTable
+from ...errors import NotLogged
+from ..statistics.intervals import mean_interval
+from .cells import CellFacts
+from .records import Records
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = ["answer_tables", "answering", "answers"]
+
+
+def answering(log: Records, cells: Sequence[CellFacts] | None = None) -> list[CellFacts]:
+    """Cells, of all or of these, whose agent gives answers."""
+    last = ((facts, facts.horizon) for facts in (log.cells if cells is None else cells) if log.logs(facts, "answer"))
+    return [facts for facts, t in last if log.values(facts, "answer", t)[0].size]
+
+
+def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:
+    """Return the mean number of samples and the errors of agents that look for the best arm: one row per cell.
+
+    Args:
+        log: What was logged.
+        at: Round to look at; by default the horizon. It must be a checkpoint.
+        level: Confidence level of the interval for the mean number of samples.
+
+    Returns:
+        Columns cell, environment, agent, t, replications, samples, low, high, wrong, undecided and fewest. ``wrong``
+        and ``undecided`` are shares of the replications. An undecided replication counts with all its samples so far.
+        ``fewest`` is the lower bound on the mean number of samples, for any agent with the same delta. It is NaN if
+        unknown.
+
+    Raises:
+        NotLogged: No agent gave answers.
+    """
+    import pandas as pd
+
+    rows = []
+    for facts in answering(log):
+        t = facts.checkpoint(at)
+        values = {
+            name: log.values(facts, name, t)[1] for name in ("samples", "answer", "wrong") if log.logs(facts, name)
+        }
+        samples = mean_interval(np.asarray(values["samples"], dtype=np.float64), level)
+        rows.append(
+            {
+                "cell": facts.cell,
+                "environment": facts.environment,
+                "agent": facts.agent,
+                "t": t,
+                "replications": samples.replications,
+                "samples": float(samples.mean),
+                "low": float(samples.low),
+                "high": float(samples.high),
+                "wrong": float(np.mean(values["wrong"])) if "wrong" in values else float("nan"),
+                "undecided": float(np.mean(values["answer"] < 0)),
+                "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
+            }
+        )
+    if not rows:
+        raise NotLogged("no agent of this run gives answers: play one that finds the best arm, such as track_and_stop")
+    return pd.DataFrame(rows)
+
+
+def answer_tables(table: pd.DataFrame) -> list[TextTable]:
+    """`answers` as one table for each environment, the fewest samples first."""
+    tables = []
+    for environment, rows in table.groupby("environment", sort=False):
+        rows = rows.sort_values("samples")
+        bounds = ["-" if np.isnan(fewest) else number(fewest) for fewest in rows["fewest"]]
+        title = f"{environment}   best arm, {int(rows['replications'].max()):,} replications"
+        columns = ["agent", "mean samples", "95 % interval", "lower bound", "wrong", "undecided"]
+        if alike := len(set(bounds)) == 1:
+            title += f"; lower bound: {bounds[0]} samples" if bounds[0] != "-" else ""
+            columns.remove("lower bound")
+        body = [
+            [
+                str(row.agent),
+                number(row.samples),
+                interval(row.low, row.high),
+                *([] if alike else [bound]),
+                "-" if np.isnan(row.wrong) else f"{100 * row.wrong:.1f} %",
+                f"{100 * row.undecided:.1f} %",
+            ]
+            for row, bound in zip(rows.itertuples(), bounds, strict=True)
+        ]
+        tables.append(TextTable(title, columns, body))
+    return tables

@@ -1,0 +1,250 @@
+"""Read logs: `load` opens runs, and a `Log` answers questions about them.
+
+    log = bandits.load("results/quickstart-20260101T000000Z")
+    log.summary()                 # mean regret with its 95 % interval, the bound, the ratio
+    log.compare()                 # which agent of each pair is better, and by how much
+    log.slope()                   # growth of regret per ln t at the end of the run, next to that of the bound
+    log.to_pandas(at=10_000)      # one row per replication
+    log.pivot("environment.gap")  # means of a sweep, one column per value
+    log.answers()                 # samples and errors of agents that look for the best arm
+    log.allocation()              # mean plays of each arm, next to the optimal number
+
+Data is read only when you ask for it. The log of a run in progress contains the finished part.
+"""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from ..._text.html import html, joined
+from ..._text.tables import TextTable
+from ..._text.wording import count
+from ...errors import BanditsError, NotLogged, RunFolderError, in_one_line
+from ...io.store.run_folder import RunFolder, warn_of_failures
+from . import families, identification, pairs, summaries
+from .cells import choose, read_facts, varied
+from .reader import Reader
+from .records import Band, Curve, Records, band_of
+from .several_runs import as_one_run
+from .tables import as_html, tables_and_notes
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.figure import Figure
+
+__all__ = ["Band", "Curve", "Log", "band_of", "load", "load_regret"]
+
+MOST_ROWS = 20_000_000  # of a log that is read to be shown: a second or two
+MOST_TABLES = 6  # that are shown at a glance
+
+
+class Log(Records):
+    """The log of one run, of several runs, or of `simulate`. A notebook shows it as tables and curves.
+
+    Attributes:
+        cells: Facts about each cell, in order of declaration.
+        folders: The run folders; empty for a log in memory.
+    """
+
+    @classmethod
+    def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table]) -> Log:
+        """Wrap the rows that jobs returned: cells as in cells.parquet, and the rows of each, by its key."""
+        return cls(read_facts(cells, {}), Reader(tables=tables))
+
+    def __repr__(self) -> str:
+        tables, notes = self._glance()
+        return "\n".join([*self._head(), *map(str, tables), *notes])
+
+    def _repr_html_(self) -> str:
+        """For a notebook: the table of mean regret (or reward, where that is all that is known), and its curves."""
+        tables, notes = self._glance()
+        parts = [html("<p>{line}</p>", line=line) for line in self._head()] + [as_html(table) for table in tables]
+        parts += [html("<p><small>{note}</small></p>", note=note) for note in notes]
+        if tables:
+            with suppress(BanditsError):  # such as no finished replication: the tables say so
+                figure: Any = self.plot()
+                picture = base64.b64encode(figure._repr_png_()).decode()
+                parts.append(html('<img alt="mean regret" src="data:image/png;base64,{picture}">', picture=picture))
+        return joined(parts, "\n")
+
+    def _head(self) -> list[str]:
+        paths = ", ".join(folder.place for folder in self.folders) or "memory"
+        failed = [f"  failed: {label}, {cause}" for label, cause in self.failures.values()]
+        return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed]
+
+    def _glance(self) -> tuple[list[TextTable], list[str]]:
+        """Tables of mean regret with their notes, if they are read in a moment; else none, and why."""
+        if sum(facts.replications // facts.block * facts.checkpoints.size for facts in self.cells) > MOST_ROWS:
+            return [], ["A large log: summary() has the table, and plot() the curves."]
+        try:
+            rows = summaries.summary_rows(self, column=self.column())
+        except BanditsError as error:
+            return [], [str(error)]
+        rows = [row | {"run_steps_per_s": float("nan")} for row in rows]  # a glance is at results, not at speed
+        tables, notes = tables_and_notes(self, rows, self.column())
+        more = [f"{len(tables) - MOST_TABLES} more environments: see summary()."] if len(tables) > MOST_TABLES else []
+        return tables[:MOST_TABLES], [*more, *notes]
+
+    def plot(self, kind: str = "regret", **choices: Any) -> Figure:
+        """Draw a figure, which a notebook shows. `bandits.draw` describes the kinds and their options."""
+        from bandits import draw  # by the front door: figures are drawn above, from logs
+
+        return draw(self, kind, **choices)
+
+    def select(self, agents: Sequence[str] | None = None, environments: Sequence[str] | None = None) -> Log:
+        """Return the part of the log for some agents or environments, given by label or name.
+
+        Raises:
+            BadParameter: There is no agent or environment with this name.
+        """
+        return Log(choose(self.cells, agents, environments), self._reader)
+
+    def parameters(self) -> pd.DataFrame:
+        """Return one row per cell: cell, environment, agent, and every parameter that differs between cells.
+
+        This shows the values of a sweep. Column names are like ``environment.gap`` or ``agent.c``.
+        """
+        import pandas as pd
+
+        labels = {name: [getattr(facts, name) for facts in self.cells] for name in ("cell", "environment", "agent")}
+        return pd.DataFrame({**labels, **{n: pd.Series(v, dtype=object) for n, v in varied(self.cells).items()}})
+
+    def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
+        """Return log rows, with the labels of their agent and environment.
+
+        Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``.
+
+        Args:
+            at: Only this round; it must be a checkpoint.
+            columns: Log columns to read, by default all.
+        """
+        import pandas as pd
+
+        wanted = None if columns is None else list(dict.fromkeys(["replication", "t", *columns]))
+        frames = []
+        for facts in self.cells:
+            for source in facts.sources:
+                for _, table in self._reader.tables(replace(facts, pooled=(source,)), wanted):
+                    rows = table if at is None else table.filter(pc.equal(table["t"], facts.checkpoint(at)))
+                    frame = rows.to_pandas()
+                    if facts.pooled:
+                        frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
+                    frame.insert(0, "agent", facts.agent)
+                    frame.insert(0, "environment", facts.environment)
+                    frame.insert(0, "cell", facts.cell)
+                    frames.append(frame)
+        if not frames:
+            return pd.DataFrame(columns=["cell", "environment", "agent", "replication", "t", *(columns or ())])
+        return pd.concat(frames, ignore_index=True)
+
+    def dataset(self) -> Any:
+        """Return the log files as a `pyarrow.dataset.Dataset`, with the column ``cell``, for your own queries.
+
+        It contains what is finished now. If two runs share replications, it contains both copies.
+
+        Raises:
+            RunFolderError: The log is in memory, or nothing is finished.
+        """
+        from pyarrow import dataset
+
+        wanted = {source.cell for facts in self.cells for source in facts.sources}
+        datasets = [rows for folder in self.folders if (rows := folder.dataset(wanted)) is not None]
+        if not datasets:
+            raise RunFolderError(self.why_empty())
+        return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
+
+    summary = summaries.summary
+    pivot = families.pivot
+    bound = summaries.bound
+    allocation = summaries.allocation
+    compare = pairs.compare
+    comparisons = pairs.comparisons
+    best = pairs.best
+    slope = summaries.slope
+    pareto = summaries.pareto
+    verdicts = pairs.verdicts
+    answers = identification.answers
+
+
+def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Any:
+    """Open the log of one run, or of several runs as one log.
+
+    Returns a `Log`; for neural runs, a `bandits.analysis.results.trial_log.NeuralLog`. If several runs share a cell, or
+    play it with different seeds, its replications are combined (not those of neural runs). The runs may differ in
+    agents, environments or horizon. If cells failed, a `bandits.errors.FailureWarning` says which and why, and tables
+    contain NaN for them.
+
+    Args:
+        place: Path or URI of a run folder, a list of them, or a pattern such as ``results/quickstart-*``.
+        skip_damaged: Skip damaged log files, and list them in `Log.damaged`. By default, they are an error.
+
+    Raises:
+        RunFolderError: There is no run, this version cannot read it, or a file is damaged.
+    """
+    opened = _open(place, skip_damaged)
+    warn_of_failures(opened.folders, stacklevel=2)
+    return opened
+
+
+def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
+    folders, cells = [RunFolder.open(path) for path in _paths(place)], []
+    runs = {folder.place: folder.facts() for folder in folders}
+    neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]
+    if all(neural):
+        from .trial_log import open_log
+
+        return open_log(folders, skip_damaged)
+    if any(neural):
+        raise RunFolderError("some of these runs are neural and others are not: open them separately")
+    for folder in folders:
+        facts = runs[folder.place]
+        try:
+            cells += read_facts(folder.cells(), facts["timing"], folder.place, facts["streams"])
+        except (KeyError, TypeError, ValueError) as error:
+            raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
+    return Log(as_one_run(cells, runs) if len(folders) > 1 else cells, Reader(folders, skip_damaged=skip_damaged))
+
+
+def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Log:
+    """Like `load`, but only for runs with regret, and without a warning about failed cells.
+
+    Raises:
+        NotLogged: The run is neural, and has no regret.
+    """
+    opened = _open(place, skip_damaged)
+    if not isinstance(opened, Log):
+        raise NotLogged(
+            f"{opened.folders[0].place} is a neural run, which logs metrics but no regret: use 'bandits show', "
+            "'compare', 'export', 'report' or 'plot --kind overview'"
+        )
+    return opened
+
+
+def _paths(place: str | Path | Sequence[str | Path]) -> list[str]:
+    """Every run folder once: a list as it is, a pattern as the run folders that match it."""
+    if not isinstance(place, str | Path):
+        paths = list(dict.fromkeys(str(path) for entry in place for path in _paths(entry)))
+        if not paths:
+            raise RunFolderError("no run to open: the list is empty")
+        return paths
+    text = str(place)
+    if "://" in text or not any(c in text for c in "*?["):
+        return [text]
+    try:
+        if Path(text).exists():
+            return [text]
+        below = Path(Path(text).anchor)
+        runs = sorted(str(path) for path in below.glob(text[len(below.anchor) :]) if (path / "run.json").is_file())
+    except (OSError, ValueError):  # longer than a name can be, or no pattern, such as a**
+        runs = []
+    if not runs:
+        raise RunFolderError(f"no run folder matches {text}")
+    return runs

@@ -1,0 +1,277 @@
+"""Agents in pairs: which is better, and how sure that is. Most functions here are methods of `bandits.Log`."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from itertools import combinations
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from ..._text.comparisons import verdict_line
+from ..._text.wording import count
+from ...errors import BadParameter, NotLogged
+from ...numerics.arrays import FloatArray, IntArray
+from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
+from ..statistics.intervals import chance_of_least_mean, no_surer, share_best
+from ..statistics.sequential import judge
+from ..statistics.significance import gaps, shared
+from .cells import CellFacts, by_environment, read_facts
+from .identification import answering
+from .records import Records
+from .summaries import SENT, frame, why_uncounted
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = ["MANY_PAIRS", "best", "compare", "comparisons", "pair_differences", "verdicts"]
+
+NAN = float("nan")
+MANY_PAIRS = 2_000  # of an environment: of so many, people look at those of the best agent only
+
+
+def compare(
+    log: Records, at: int | None = None, *, column: str | None = None, alpha: float = 0.05, level: float = 0.95
+) -> pd.DataFrame:
+    """Compare every pair of agents on each environment: one row per pair, the better agent first.
+
+    Agents with the same seed face the same noise. They are compared with the paired t test, on the replications that
+    both have finished. Other agents are compared with Welch's test. p-values have Holm's correction for the pairs of
+    one environment, among the agents in this log. So for each environment, the probability of separating any equal
+    pair is at most alpha.
+
+    Args:
+        log: What was logged.
+        at: Round to compare at; by default the horizon. It must be a checkpoint.
+        column: Log column to compare; the default is that of `summary`. More is better for "reward", "fitted" and
+            "holders", less for "regret", "messages" and other costs. For columns that your environment adds, this is
+            unknown: the agent with the lower mean comes first, and the line says "lower", not "better".
+        alpha: Largest probability of separating any equal pair of an environment.
+        level: Confidence level of each pair's interval.
+
+    Returns:
+        The fields of `bandits.analysis.statistics.comparison.Comparison`, and ``line``, the comparison in plain words.
+
+    Raises:
+        NotLogged: No two agents have finished replications, or the column was not logged.
+    """
+    import pandas as pd
+
+    return pd.DataFrame([pair.as_row() for pair in comparisons(log, at, column=column, alpha=alpha, level=level)])
+
+
+def comparisons(
+    log: Records,
+    at: int | None = None,
+    *,
+    column: str | None = None,
+    alpha: float = 0.05,
+    level: float = 0.95,
+    most: int | None = None,
+) -> list[Comparison]:
+    """What `compare` returns, as objects.
+
+    Where an environment has more than ``most`` pairs, only those of its best agent are returned. They are corrected for
+    all.
+    """
+    pairs, finished = [], 0
+    column = log.column(column)
+    for environment, cells in by_environment(log.cells).items():
+        t = _common_round(cells, at)
+        samples = [_sample(log, facts, column, t) for facts in _comparable(log, cells, column)]
+        samples = [sample for sample in samples if len(sample.values)]
+        finished += len(samples)
+        only = None
+        if most is not None and math.comb(len(samples), 2) > most:
+            only = min(samples, key=lambda sample: cost_sign(column) * float(sample.values.mean())).agent
+        horizon = max(facts.horizon for facts in cells)
+        pairs += compare_samples(
+            environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=only
+        )
+    if not pairs:
+        alone = all(len(cells) < 2 for cells in by_environment(log.cells).values())
+        two = "two agents" if alone else "two agents with finished replications"
+        if not all(log.logs(facts, column) for facts in log.cells):
+            two = f"two agents whose logs have '{column}'"
+        elif not alone and answering(log):
+            two = "two agents that play to the end; compare those that stop with --column samples"
+        raise NotLogged(f"nothing to compare: no environment has {two}" if alone or finished else log.why_empty())
+    return pairs
+
+
+def best(log: Records, at: int | None = None, column: str | None = None) -> pd.DataFrame:
+    """Return how likely each agent is the best on its environment, in two meanings of "best".
+
+    Agents that stop early take no part in a comparison of regret.
+
+    Returns:
+        Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
+        replications in which the agent was the best; ties are divided) and chance_best_mean (probability that its
+        mean is the best). The last one is above 90 % only if the agent is separated from every other one, as `compare`
+        or `verdicts` says.
+    """
+    rows = []
+    column = log.column(column)
+    sign = cost_sign(column)
+    design = {} if log.folder is None else log.folder.facts().get("sequential", {})
+    settled = verdicts(log) if column == design.get("column") else None
+    for environment, cells in by_environment(log.cells).items():
+        t = _common_round(cells, at)
+        cells = _comparable(log, cells, column)
+        cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells  # one may have failed
+        _, values = common_values(log, cells, column, t)
+        sure = values
+        if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
+            sure = np.column_stack([log.evidence(facts, column, t)[1] for facts in cells])
+        shares, chances = share_best(sign * values), chance_of_least_mean(sign * sure)
+        if any(facts.block > 1 for facts in cells):
+            shares = np.full_like(shares, NAN)  # single replications were not kept
+        if np.isfinite(chances).all():
+            likeliest = cells[chances.argmax()].agent
+            p = _p_values(log, environment, cells, column, t, settled, likeliest)
+            chances = no_surer(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
+        for j, facts in enumerate(cells):
+            rows.append(
+                {
+                    "environment": environment,
+                    "agent": facts.agent,
+                    "t": t,
+                    "replications": facts.block * len(values),
+                    "mean": float(values[:, j].mean()) if len(values) else NAN,
+                    "share_best": float(shares[j]),
+                    "chance_best_mean": float(chances[j]),
+                }
+            )
+    return frame(rows, "environment agent t replications mean share_best chance_best_mean")
+
+
+def _p_values(
+    log: Records,
+    environment: str,
+    cells: list[CellFacts],
+    column: str,
+    t: int,
+    settled: pd.DataFrame | None,
+    agent: str,
+) -> dict[frozenset[str], float]:
+    """Corrected p-values of an agent's pairs: those of `compare`, or of the sequential test that decided on the run."""
+    if settled is not None and t == cells[0].horizon:
+        mine = settled[settled["environment"] == environment]
+        return {frozenset((row.agent, row.other)): row.alpha * row.p / row.threshold for row in mine.itertuples()}
+    samples = [_sample(log, facts, column, t) for facts in cells]
+    pairs = compare_samples(environment, samples, t=t, horizon=t, column=column, alpha=0.05, level=0.95, only=agent)
+    return {frozenset((pair.agent, pair.other)): pair.p_holm for pair in pairs}
+
+
+def verdicts(log: Records) -> pd.DataFrame | None:
+    """Return the result of ``--until-separated`` for each pair; None for a run with a fixed number of replications.
+
+    The bound on errors holds for all pairs of the run together. So they are judged together, also if the log is a part.
+
+    Returns:
+        Columns environment, agent, other, state, look, replications, gain, low, high, p, threshold, alpha and
+        line: see `bandits.analysis.statistics.sequential.Verdict`.
+    """
+    if log.folder is None or not (design := log.folder.facts().get("sequential")) or not design["looks"]:
+        return None
+    everyone = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
+    pairs, differences = pair_differences(everyone, design["column"], design["looks"][-1])
+    shown = {facts.cell for facts in log.cells}
+    judged = judge(differences, design["looks"], design["alpha"], design["margin"])
+    rows = []
+    for (first, second), verdict in zip(pairs, judged, strict=True):
+        if not {first.cell, second.cell} <= shown:
+            continue
+        turned = verdict.difference < 0
+        gain, low, high = verdict.difference, verdict.low, verdict.high
+        row = {
+            "environment": first.environment,
+            "agent": (second if turned else first).agent,
+            "other": (first if turned else second).agent,
+            "state": verdict.state,
+            "look": verdict.look,
+            "replications": verdict.replications,
+            "gain": -gain if turned else gain,
+            "low": -high if turned else low,
+            "high": -low if turned else high,
+            "p": verdict.p,
+            "threshold": verdict.threshold,
+            "alpha": design["alpha"],
+        }
+        rows.append(row | {"line": verdict_line(row, design["column"], design["margin"])})
+    return frame(rows, "environment agent other state look replications gain low high p threshold alpha line")
+
+
+def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[CellFacts, CellFacts]], FloatArray]:
+    """Every pair of agents of every environment, and second minus first of replications 0 .. most - 1: (R, m).
+
+    Of a column where more is better, first minus second: less is better in what is returned.
+    """
+    pairs: list[tuple[CellFacts, CellFacts]] = []
+    differences: list[FloatArray] = [np.empty((most, 0))]
+    sign = cost_sign(column)
+    for cells in by_environment(log.cells).values():
+        cells = _comparable(log, cells, column)
+        replications, played = common_values(log, cells, column, cells[0].horizon)
+        if (finished := int((replications < most).sum())) < most:
+            raise NotLogged(f"{cells[0].environment}: {finished} of {most} replications are finished by all agents")
+        values = sign * played[:most]
+        for i, j in combinations(range(len(cells)), 2):
+            pairs.append((cells[i], cells[j]))
+            differences.append(gaps(values[:, [i]], values[:, [j]]))
+    return pairs, np.concatenate(differences, axis=1)
+
+
+def _comparable(log: Records, cells: list[CellFacts], column: str) -> list[CellFacts]:
+    """Those whose totals mean the same; all if there is none.
+
+    An agent that stops loses nothing more, and earns nothing. One that shares rewards outside the network needs no
+    messages.
+    """
+    if column in SENT:
+        alike = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
+    else:
+        stops = {facts.cell for facts in answering(log, cells)} if column in ("regret", "reward") else set[str]()
+        alike = [facts for facts in cells if facts.cell not in stops]
+    return alike or cells
+
+
+def common_values(log: Records, cells: Sequence[CellFacts], column: str, t: int) -> tuple[IntArray, FloatArray]:
+    """The replications that all cells have finished, (R,), and a column of them at one round: (R, A).
+
+    Raises:
+        BadParameter: The cells do not share their noise.
+    """
+    if len({facts.noise for facts in cells}) > 1:
+        raise BadParameter(f"agents on {cells[0].environment} were played with different seeds: they share nothing")
+    columns = [(log.evidence if facts.block > 1 else log.values)(facts, column, t) for facts in cells]
+    common = columns[0][0]
+    for replications, _ in columns[1:]:
+        common = common[shared(common, replications)[0]]
+    return common, np.column_stack([values[shared(replications, common)[0]] for replications, values in columns])
+
+
+def _common_round(cells: Sequence[CellFacts], at: int | None) -> int:
+    """The round asked for, by default the horizon that all share.
+
+    Raises:
+        BadParameter: Agents of one environment were played for different horizons, or the round was not recorded.
+    """
+    horizons = sorted({facts.horizon for facts in cells})
+    if at is None and len(horizons) > 1:
+        shared = set.intersection(*(set(facts.checkpoints.tolist()) for facts in cells))
+        remedy = f"say at which round to compare, such as --at {max(shared)}" if shared else "they share no checkpoint"
+        raise BadParameter(f"agents on {cells[0].environment} were played for {horizons} rounds: {remedy}")
+    return max(facts.checkpoint(at) for facts in cells)
+
+
+def _sample(log: Records, facts: CellFacts, column: str, t: int) -> Sample:
+    numbers, values = log.evidence(facts, column, t)
+    if facts.block > 1:
+        blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"
+        return Sample(facts.agent, facts.noise, numbers, values, pairs=blocks)
+    if not log.replays_log(facts, column):
+        return Sample(facts.agent, facts.noise, numbers, values)
+    replays = count(len(log.values(facts, column, t)[0]), "replay")
+    return Sample(facts.agent, facts.noise, numbers, values, pairs=f"{replays} of one log")

@@ -1,0 +1,232 @@
+"""Reading logs: rows of cells from one run folder, several, or memory; nothing that is not asked for.
+
+Log rows are sorted by (replication, t), so the value at a round is found by counting: no other column is decoded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+
+from ...errors import DamagedPart, NotLogged, RunFolderError
+from ...io.store.outline import Outline
+from ...io.store.parts import flat
+from ...io.store.run_folder import Part, RunFolder
+from ...numerics.arrays import FloatArray, IntArray
+from .cells import CellFacts
+
+__all__ = ["Reader"]
+
+MOST_CACHED = 2**26  # numbers in memory, 512 MB
+
+
+class Reader:
+    """Rows of the finished replications of cells.
+
+    Args:
+        folders: Run folders. A replication that several hold is read from the first.
+        tables: Rows in memory, by cell key.
+        skip_damaged: Go on without damaged files; they are listed in ``damaged``.
+
+    Attributes:
+        damaged: Damaged files met so far, when they are skipped.
+    """
+
+    def __init__(
+        self,
+        folders: Sequence[RunFolder] = (),
+        tables: Mapping[str, pa.Table] | None = None,
+        skip_damaged: bool = False,
+    ) -> None:
+        self.folders = list(folders)
+        self.skip_damaged = skip_damaged
+        self.damaged: list[str] = []
+        self._tables = tables or {}
+        self._compared = set[tuple[str, str]]()
+        self._has: dict[tuple[str, str], bool] = {}
+        self._cache: dict[Any, tuple[IntArray, Any]] = {}
+        self._room = MOST_CACHED
+        self._latest = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
+
+    def tables(self, facts: CellFacts, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
+        """Pieces of a cell's log: the replications, increasing, (r,), and their rows.
+
+        Of blocks of replications, each is named by its first.
+
+        Raises:
+            DamagedPart: A file is damaged, and damaged files are not skipped.
+            NotLogged: There is no such column.
+            RunFolderError: Two runs have other results for the same replications.
+        """
+        return self._pieces(facts, columns, outlines=False)
+
+    def arrays(self, facts: CellFacts, column: str) -> Iterator[tuple[IntArray, Any]]:
+        """The same as arrays: replications (r,) and values (r, C), or (r, C, K) of a column of lists.
+
+        Rows of the learners of a population are summed.
+        """
+        for replications, table in self.tables(facts, [column]):
+            yield replications, _as_array(facts, table, len(replications))
+
+    def values(self, facts: CellFacts, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
+        """Replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
+        if at is None:
+            return self._values(facts, column, slice(None))
+        if at == facts.horizon:
+            replications, outline = self.outline(facts, column)
+            return replications.copy(), outline.last.copy()
+        j = facts.position(at)
+        replications, values = self._cached(facts, (column, at), lambda: self._values(facts, column, j))
+        return replications.copy(), values.copy()
+
+    def outline(self, facts: CellFacts, column: str) -> tuple[IntArray, Outline]:
+        """Replications (R,) and the outline of a column, read part by part: the log may be larger than the memory.
+
+        Raises:
+            NotLogged: There is no such column, or it has lists of numbers.
+        """
+        return self._cached(facts, column, lambda: self._outline(facts, column))
+
+    def has(self, facts: CellFacts, column: str) -> bool:
+        """Whether the log of a cell has a column; a cell without replications has all."""
+        if (key := (facts.cell, column)) not in self._has:
+            try:
+                if next(self.tables(facts, [column]), None) is None:
+                    return True
+                self._has[key] = True
+            except NotLogged:
+                self._has[key] = False
+        return self._has[key]
+
+    def _cached(self, facts: CellFacts, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
+        """Tables, tests and figures ask for the same values again and again; they are read again if a run went on."""
+        parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
+        if (key := (what, facts.cell, *parts)) in self._cache:
+            return self._cache[key]
+        replications, values = read()
+        if shared := np.array_equal(replications, self._latest):  # as a rule, all cells have the same
+            replications = self._latest
+        if (size := replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size) <= self._room:
+            self._cache[key], self._latest, self._room = (replications, values), replications, self._room - size
+        return replications, values
+
+    def _values(self, facts: CellFacts, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
+        """Values at the checkpoints with the positions j, in the order of replications."""
+        replications, values = [np.zeros(0, dtype=np.int64)], [np.zeros((0, facts.checkpoints.size))[:, j]]
+        for numbers, array in self.arrays(facts, column):
+            replications.append(numbers)
+            values.append(np.array(_single(array, column)[:, j]))  # a view would keep all checkpoints in memory
+        return _in_order(np.concatenate(replications), np.concatenate(values))
+
+    def _outline(self, facts: CellFacts, column: str) -> tuple[IntArray, Outline]:
+        numbers, outlines = [np.zeros(0, dtype=np.int64)], []
+        for replications, piece in self._pieces(facts, [column], outlines=True):
+            if not isinstance(piece, Outline):
+                piece = Outline.of(facts.checkpoints, _single(_as_array(facts, piece, len(replications)), column))
+            numbers.append(replications)
+            outlines.append(piece)
+        whole = Outline.joined(outlines, facts.checkpoints.size)
+        replications, last = _in_order(np.concatenate(numbers), whole.last)
+        return replications, Outline(last, whole.mean, whole.squares)
+
+    def _pieces(
+        self, facts: CellFacts, columns: Sequence[str] | None, *, outlines: bool
+    ) -> Iterator[tuple[IntArray, Any]]:
+        """Like `tables`; with ``outlines``, the outline of the column stands in for rows where a part holds it."""
+        if (table := self._tables.get(facts.cell)) is not None:
+            if lacking := [name for name in columns or () if name not in table.column_names]:
+                raise NotLogged(f"the log has no column '{lacking[0]}', it has {', '.join(table.column_names)}")
+            replications = np.unique(flat(table["replication"])).astype(np.int64)
+            yield replications, table if columns is None else table.select(list(columns))
+        for source in facts.sources:
+            read: list[range] = []
+            for folder in self.folders:
+                earlier = read.copy()  # parts of one folder do not overlap
+                for part in folder.unopened_parts(source.cell):
+                    span = range(part.first, part.last + 1)
+                    replications = np.arange(span.start, span.stop, facts.block)
+                    fresh = _outside(replications, earlier)
+                    if not fresh.all():
+                        self._check_same(facts, source.cell, folder)
+                    if not fresh.any():
+                        continue
+                    outline = folder.outline(part, columns[0]) if outlines and columns and fresh.all() else None
+                    if outline and (outline.last.size, outline.mean.size) == (fresh.size, facts.checkpoints.size + 1):
+                        yield replications + source.offset, outline
+                    elif (rows := self._read(folder, part, columns)) is None:
+                        continue
+                    else:
+                        rows = rows if fresh.all() else rows.filter(np.repeat(fresh, rows.num_rows // fresh.size))
+                        yield replications[fresh] + source.offset, rows
+                    read.append(span)
+
+    def _check_same(self, facts: CellFacts, cell: str, folder: RunFolder) -> None:
+        """Refuse a run whose first part of a cell differs from that of the first run that has it.
+
+        Raises:
+            RunFolderError: The code of the agent or environment has changed between the runs.
+        """
+        first = next(run for run in self.folders if run.unopened_parts(cell))
+        if first is folder or (cell, folder.place) in self._compared:
+            return
+        names = ["replication", "reward"]
+        tables = [self._read(run, run.unopened_parts(cell)[0], names) for run in (first, folder)]
+        (a, x), (b, y) = ([flat(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
+        if not np.allclose(x[np.isin(a, b)], y[np.isin(b, a)]):
+            raise RunFolderError(
+                f"{facts.agent} on {facts.environment} has other results in {first.place} than in {folder.place}, "
+                "for the same replications: its code has changed between these runs. Leave out one run, or this agent"
+            )
+        self._compared.add((cell, folder.place))
+
+    def _read(self, folder: RunFolder, part: Part, columns: Sequence[str] | None) -> pa.Table | None:
+        try:
+            return folder.read_part(part, columns)
+        except DamagedPart:
+            if not self.skip_damaged:
+                raise
+            if (name := f"{folder.place}/{part.path}") not in self.damaged:
+                self.damaged.append(name)
+            return None
+
+
+def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
+    """Which of some increasing replications, (r,), lie in none of the spans: bool, (r,)."""
+    outside, first, last = np.ones(replications.size, dtype=bool), int(replications[0]), int(replications[-1])
+    for span in spans:
+        if span.start <= last and first < span.stop:
+            outside &= (replications < span.start) | (replications >= span.stop)
+    return outside
+
+
+def _as_array(facts: CellFacts, table: pa.Table, replications: int) -> Any:
+    """The only column of a table: (r, C), or (r, C, K) of lists."""
+    rounds = facts.checkpoints.size
+    if table.num_rows != replications * rounds * facts.learners:
+        raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
+    values = flat(table.column(0))
+    width = (values.size // table.num_rows,) if pa.types.is_nested(table.column(0).type) else ()
+    values = values.reshape(replications, rounds, facts.learners, *width)
+    return values.sum(axis=2) if facts.learners > 1 else values[:, :, 0]
+
+
+def _single(values: Any, column: str) -> FloatArray:
+    """Values (r, C) as floats.
+
+    Raises:
+        NotLogged: They are lists.
+    """
+    if values.ndim > 2:
+        raise NotLogged(f"{column} has several values per round: Log.to_pandas returns them")
+    return np.asarray(values, dtype=np.float64)
+
+
+def _in_order(replications: IntArray, values: FloatArray) -> tuple[IntArray, FloatArray]:
+    """Both by the number of the replication; only several runs can bring them in another order."""
+    if (replications[1:] > replications[:-1]).all():
+        return replications, values
+    order = np.argsort(replications, kind="stable")
+    return replications[order], values[order]

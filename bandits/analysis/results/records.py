@@ -1,0 +1,279 @@
+"""What was logged, as arrays: values of replications, mean curves and bands."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Literal
+
+import numpy as np
+
+from ...errors import BadParameter, NotLogged
+from ...io.store.outline import Outline, last_decades
+from ...io.store.run_folder import RunFolder, why_empty
+from ...numerics.arrays import FloatArray, IntArray
+from ..statistics.intervals import (
+    Interval,
+    check_level,
+    half_width,
+    log_slopes,
+    mean_interval,
+    quantile_interval,
+    quantiles,
+)
+from .cells import CellFacts
+from .one_log import pseudo_values
+from .reader import Reader
+
+__all__ = ["Band", "BandKind", "Curve", "Records", "band_of"]
+
+
+@dataclass(frozen=True)
+class Curve:
+    """Mean regret of a cell at its checkpoints, with a pointwise 95 % confidence interval for the mean.
+
+    Attributes:
+        t: Rounds, (C,).
+        mean, half_width, sd: Mean over replications, half-width of the interval, standard deviation, each (C,).
+        replications: Number of replications.
+    """
+
+    t: IntArray
+    mean: FloatArray
+    half_width: FloatArray
+    sd: FloatArray
+    replications: int
+
+
+BandKind = Literal["t", "normal", "bootstrap", "median", "quantiles"]
+
+
+@dataclass(frozen=True)
+class Band:
+    """A curve with an interval around it.
+
+    Attributes:
+        t: Rounds, (C,).
+        middle, low, high: The curve and the ends of the interval, each (C,).
+        kind: "t", "normal" or "bootstrap" (mean with its confidence interval), "median" (with its confidence
+            interval), or "quantiles" (median, and the range that contains this share of single replications).
+        level: Level of the interval at each round.
+        replications: Number of replications.
+    """
+
+    t: IntArray
+    middle: FloatArray
+    low: FloatArray
+    high: FloatArray
+    kind: BandKind
+    level: float
+    replications: int
+
+
+class Records:
+    """Cells and their logged values.
+
+    Attributes:
+        cells: What is known of each cell, in order of declaration.
+    """
+
+    def __init__(self, cells: Sequence[CellFacts], reader: Reader) -> None:
+        self.cells = list(cells)
+        self._reader = reader
+
+    @property
+    def agent_labels(self) -> list[str]:
+        """Labels of the agents, in order of declaration: their positions choose the colours of all figures."""
+        return list(dict.fromkeys(facts.agent for facts in self.cells))
+
+    @property
+    def folders(self) -> list[RunFolder]:
+        """Where the runs lie; none for a log in memory."""
+        return self._reader.folders
+
+    @property
+    def folder(self) -> RunFolder | None:
+        """Where the run lies; None for a log in memory or of several runs."""
+        return self.folders[0] if len(self.folders) == 1 else None
+
+    @property
+    def damaged(self) -> list[str]:
+        """Damaged files that were skipped so far, as ``load(..., skip_damaged=True)`` allows."""
+        return list(self._reader.damaged)
+
+    @property
+    def failures(self) -> dict[str, tuple[str, str]]:
+        """Label and cause of each cell that failed in the last call of its run, by key."""
+        keys = {source.cell: facts.cell for facts in self.cells for source in facts.sources}
+        failures = [failure for folder in self.folders for failure in folder.facts()["failures"]]
+        return {keys[f["cell"]]: (f["label"], f["cause"]) for f in failures if f["cell"] in keys}
+
+    def column(self, asked: str | None = None) -> str:
+        """The log column to look at: the one asked for, else regret, or reward where some regret is unknown."""
+        return asked or ("reward" if any(facts.regret_unknown for facts in self.cells) else "regret")
+
+    def logs(self, facts: CellFacts, column: str) -> bool:
+        """Whether the log of a cell has a column; always true for a cell without replications."""
+        return self._reader.has(facts, column)
+
+    def values(self, facts: CellFacts, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
+        """Return the numbers of the finished replications, (R,), and the values of a column.
+
+        Values have shape (R, C) for C checkpoints, or (R,) at one round. There are none if only other cells log the
+        column. Of a log that was summarised, they are one quantile of each block: together they are spread as single
+        replications are, but their mean is rough, and no two agents' are pairs. `evidence` has both.
+
+        Raises:
+            NotLogged: No cell has such a column, or it does not have one value per round.
+        """
+        return self._read(facts, f"{column}_quantile" if facts.block > 1 else column, at)
+
+    def _read(self, facts: CellFacts, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+        """A column as it is in the log."""
+        _check_quantity(column)
+        if column == "regret" and facts.regret_unknown:
+            raise NotLogged(
+                f"nobody knows the regret on {facts.environment}: the log does not say what other arms would have "
+                f"given. Look at the reward (--column reward)"
+            )
+        try:
+            return self._reader.values(facts, column, at)
+        except NotLogged:
+            if not self._only_others_log(facts, column):
+                raise
+            return np.zeros(0, dtype=np.int64), np.zeros((0, facts.checkpoints.size) if at is None else 0)
+
+    def evidence(self, facts: CellFacts, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
+        """Like `values`, for means, with their intervals and tests.
+
+        Of a log that was summarised, these are the means of the blocks. Where all replications replay one log, they are
+        its pseudo-values: see `bandits.analysis.results.one_log`.
+        """
+        if facts.block > 1:
+            return self._read(facts, column, at)
+        numbers, values = self.values(facts, column, at)
+        if not (len(values) and self.replays_log(facts, column)):
+            return numbers, values
+        j = slice(None) if at is None else [facts.position(at)]
+        halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
+        share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
+        pseudo = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
+        return np.arange(len(pseudo)), pseudo if at is None else pseudo[:, 0]
+
+    def replays_log(self, facts: CellFacts, column: str = "reward") -> bool:
+        """Whether the rewards of a cell come from one log, so that more replications are no more data."""
+        return column == "reward" and facts.regret_unknown and self.logs(facts, "halves")
+
+    def curve(self, facts: CellFacts, column: str | None = None) -> Curve:
+        """Return the mean of a cumulative column at every checkpoint."""
+        column = self.column(column)
+        _check_quantity(column)
+        if self.replays_log(facts, column):
+            _, values = self.values(facts, column)
+            interval = mean_interval(self.evidence(facts, column)[1])
+            sd = values.std(axis=0, ddof=1) if len(values) > 1 else np.full(facts.checkpoints.size, np.nan)
+            return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
+        outline = self._outline(facts, column)
+        n, sd = len(outline.last), outline.sd[:-1]
+        half = half_width(sd, n)
+        if facts.block > 1 and n:
+            inside = self._outline(facts, f"{column}_sd")
+            squares = facts.block * (outline.squares + n * inside.mean**2 + inside.squares)
+            sd = np.sqrt(squares[:-1] / (n * facts.block - 1))
+        return Curve(facts.checkpoints, outline.mean[:-1].copy(), half, sd, n * facts.block)
+
+    def growth(self, facts: CellFacts, decades: float = 1.0, level: float = 0.95) -> Interval:
+        """Mean growth of the regret per unit of ln t in the last decades of rounds, over replications or blocks."""
+        if decades != 1.0 or facts.regret_unknown:
+            late = last_decades(facts.checkpoints, decades)
+            return mean_interval(log_slopes(facts.checkpoints[late], self.evidence(facts, "regret")[1][:, late]), level)
+        outline = self._outline(facts, "regret")
+        n, mean = len(outline.last), outline.mean[-1]
+        half = half_width(outline.sd[-1], n, level)
+        return Interval(mean, mean - half, mean + half, level, "t", n)
+
+    def band(self, facts: CellFacts, kind: BandKind = "t", column: str | None = None, level: float = 0.95) -> Band:
+        """Return the mean or median of a column over time, with an interval; see `Band` for the kinds."""
+        column = self.column(column)
+        if kind == "median" and facts.block > 1:
+            raise BadParameter("a summarised log has no interval for the median: choose band t or quantiles")
+        if kind == "median" and self.replays_log(facts, column):
+            raise BadParameter(f"on {facts.environment} all replications replay one log: choose band t or quantiles")
+        _, values = (self.values if kind == "quantiles" else self.evidence)(facts, column)
+        played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
+        return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
+
+    def ratio(self, facts: CellFacts) -> Curve | None:
+        """Mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
+
+        Earlier, ln t is so small that the ratio says nothing. The interval is that of the regret, in the same unit.
+        """
+        curve = self.curve(facts, "regret")
+        late = curve.t >= min(10, facts.horizon)
+        t = curve.t[late]
+        bound = np.zeros(1) if facts.bound is None else facts.bound.at(t)
+        if not (bound > 0).all():
+            return None
+        scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
+        return Curve(t, *scaled, curve.replications)
+
+    def pulls(self, facts: CellFacts, at: int | None = None) -> IntArray:
+        """How often each replication had played each arm, by default by the horizon: shape (R, K).
+
+        Raises:
+            NotLogged: The run did not record pulls.
+        """
+        j = facts.position(at)
+        try:
+            plays = [values[:, j] for _, values in self._reader.arrays(facts, "pulls")]
+        except NotLogged:
+            raise NotLogged(
+                "the run did not record how often each arm was played: run it again with --pulls "
+                "(in Python: extras=('pulls',))"
+            ) from None
+        return np.concatenate(plays) if plays else np.empty((0, 0), dtype=np.int64)
+
+    def _outline(self, facts: CellFacts, column: str) -> Outline:
+        """Like that of the reader, and empty where only other cells have the column."""
+        try:
+            return self._reader.outline(facts, column)[1]
+        except NotLogged:
+            if not self._only_others_log(facts, column):
+                raise
+            return Outline.joined((), facts.checkpoints.size)
+
+    def _only_others_log(self, facts: CellFacts, column: str) -> bool:
+        """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""
+        if column in ("regret", "reward") or self.logs(facts, column):
+            return False
+        for other in self.cells:
+            with suppress(NotLogged):
+                if next(self._reader.tables(other, [column]), None) is not None:
+                    return True
+        return False
+
+    def why_empty(self) -> str:
+        """One line that says why there is nothing to look at."""
+        return why_empty(self.folders)
+
+
+def _check_quantity(column: str) -> None:
+    """Refuse columns of the log that have no mean over replications."""
+    if column == "pulls":
+        raise NotLogged("pulls counts each arm apart: Log.allocation and 'bandits plot --kind allocation' show them")
+    if column in ("replication", "t", "learner"):
+        raise NotLogged(f"{column} says what a log row is about: choose a quantity, such as regret or reward")
+
+
+def band_of(t: IntArray, values: FloatArray, kind: BandKind = "t", level: float = 0.95) -> Band:
+    """Return the mean or median of values (R, C) at rounds t, with an interval; see `Band` for the kinds."""
+    check_level(level)
+    if kind == "quantiles":
+        low, middle, high = quantiles(values, ((1 - level) / 2, 0.5, (1 + level) / 2))
+    elif kind == "median":
+        (middle,), (low, high) = quantiles(values, (0.5,)), quantile_interval(values, 0.5, level)
+    else:
+        interval = mean_interval(values, level, kind)
+        middle, low, high = interval.mean, interval.low, interval.high
+    return Band(t, middle, low, high, kind, level, len(values))

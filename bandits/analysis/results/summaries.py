@@ -1,0 +1,286 @@
+"""Tables of results: summary, bound, allocation, slope and costs. Most functions here are methods of `bandits.Log`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ...errors import BadParameter, UnknownName
+from ...io.store.outline import last_decades
+from ...numerics.arrays import FloatArray
+from ...registry import lookup
+from ..statistics.comparison import cost_sign
+from ..statistics.intervals import Interval, Method, check_level, efficient, log_slopes, mean_interval
+from .cells import CellFacts, by_environment
+from .records import Records
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+__all__ = ["SENT", "allocation", "bound", "frame", "pareto", "slope", "summary", "summary_rows", "why_uncounted"]
+
+NAN = float("nan")
+SENT = ("messages", "bits")  # log columns that count only what goes through the network
+
+
+def _named(facts: CellFacts) -> dict[str, Any]:
+    return {"cell": facts.cell, "environment": facts.environment, "agent": facts.agent}
+
+
+def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.DataFrame:
+    """Rows as a table that has its columns even where there is no row; a string has names without spaces."""
+    import pandas as pd
+
+    return pd.DataFrame(list(rows), columns=columns.split() if isinstance(columns, str) else list(columns))
+
+
+def _over_bound(interval: Interval, bound: float) -> dict[str, float]:
+    """Mean and interval in units of the bound; NaN where there is none."""
+    unit = bound if bound > 0 else NAN
+    ends = {"ratio": interval.mean, "ratio_low": interval.low, "ratio_high": interval.high}
+    return {name: float(value) / unit for name, value in ends.items()}
+
+
+def summary(
+    log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str | None = None
+) -> pd.DataFrame:
+    """Return mean regret with its interval, the median, the bound, and regret divided by the bound: one row per cell.
+
+    Args:
+        log: What was logged.
+        at: Round to summarise; by default the horizon. It must be a checkpoint.
+        level: Confidence level of the interval for the mean.
+        method: "t", "normal" or "bootstrap"; see `bandits.analysis.statistics.intervals.mean_interval`.
+        column: Log column to summarise, such as "reward" or "messages"; by default regret, or reward where the regret
+            is unknown.
+
+    Returns:
+        Columns cell, environment, agent, t, replications, regret, low, high, sd, median, bound, bound_name, ratio,
+        ratio_low, ratio_high and run_steps_per_s. ``bound`` is the asymptotic lower bound at t. It is NaN if the bound
+        is unknown, if instances differ between replications, or if the agent stops early. ``ratio_low`` and
+        ``ratio_high`` are the interval for regret, divided by the bound. If cells failed, the column ``failure`` gives
+        the reason. For another log column, its name replaces ``regret``, and there is no bound. If an agent shares
+        rewards outside the network, its number of messages is NaN, and so is a column that other agents log alone.
+
+    Raises:
+        NotLogged: No agent logged the column.
+    """
+    column = log.column(column)
+    rows = summary_rows(log, at, level, method, column=column)
+    after = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
+    return frame(rows, list(rows[0]) if rows else f"cell environment agent t replications {column} {after}")
+
+
+def summary_rows(
+    log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str
+) -> list[dict[str, Any]]:
+    """The rows of `summary`, without pandas."""
+    rows, failures = [], log.failures
+    for facts in log.cells:
+        t = facts.checkpoint(at)
+        values, interval = _mean(log, facts, column, t, level, method)
+        known = facts.bound if column == "regret" else None
+        bound = NAN if known is None else facts.bound_at(t)
+        rows.append(
+            _named(facts)
+            | {
+                "t": t,
+                "replications": facts.block * len(values),
+                column: float(interval.mean),
+                "low": float(interval.low),
+                "high": float(interval.high),
+                "sd": _sd(log, facts, column, t, values),
+                "median": float(np.median(values)) if len(values) else NAN,
+                "bound": bound,
+                "bound_name": None if known is None else known.name,
+                **_over_bound(interval, bound),
+                "run_steps_per_s": facts.horizon / facts.seconds,
+            }
+            | ({"failure": failures.get(facts.cell, (None, None))[1]} if failures else {})
+        )
+    return rows
+
+
+def _mean(
+    log: Records, facts: CellFacts, column: str, t: int, level: float, method: Method = "t"
+) -> tuple[FloatArray, Interval]:
+    """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
+    values = log.values(facts, column, t)[1]
+    evidence = log.evidence(facts, column, t)[1] if log.replays_log(facts, column) or facts.block > 1 else values
+    if not (len(values) or log.logs(facts, column)):  # others do
+        evidence = values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
+    elif column in SENT and why_uncounted(facts, values) is not None:
+        evidence = values = np.full_like(values, NAN)
+    return values, mean_interval(evidence, level, method)
+
+
+def _sd(log: Records, facts: CellFacts, column: str, t: int, values: FloatArray) -> float:
+    """Standard deviation of single replications at one round."""
+    if facts.block > 1 and np.isfinite(values).all():
+        return float(log.curve(facts, column).sd[facts.position(t)])
+    return float(values.std(ddof=1)) if len(values) > 1 else NAN
+
+
+def bound(log: Records) -> pd.DataFrame:
+    """Return the known lower bounds at every checkpoint: columns cell, environment, agent, t, bound."""
+    import pandas as pd
+
+    frames = [
+        pd.DataFrame(_named(facts) | {"t": facts.checkpoints, "bound": facts.bound.at(facts.checkpoints)})
+        for facts in log.cells
+        if facts.bound is not None
+    ]
+    return pd.concat(frames, ignore_index=True) if frames else frame([], "cell environment agent t bound")
+
+
+def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
+    """Return how often each arm was played on average, next to the optimal number: one row per cell and arm.
+
+    Args:
+        log: What was logged.
+        at: Round to count up to; by default the horizon. It must be a checkpoint.
+
+    Returns:
+        Columns cell, environment, agent, arm, t, replications, plays, low, high and bound. ``low`` and ``high`` are
+        the 95 % interval. ``bound`` is the number of plays ``c log(t)`` from the lower bound. It is NaN if it is
+        unknown, and for optimal arms, whose plays cost nothing.
+
+    Raises:
+        NotLogged: The run did not record pulls.
+    """
+    import pandas as pd
+
+    frames = []
+    for facts in log.cells:
+        t = facts.checkpoint(at)
+        pulls = log.pulls(facts, t)
+        if not len(pulls):
+            continue
+        plays = mean_interval(pulls.astype(np.float64))
+        known = None if facts.bound is None else facts.bound.allocation
+        facts_of_arms = {
+            "arm": np.arange(pulls.shape[1]),
+            "t": t,
+            "replications": facts.block * len(pulls),
+            "plays": plays.mean,
+            "low": plays.low,
+            "high": plays.high,
+            "bound": np.nan if known is None else known * np.log(t),
+        }
+        frames.append(pd.DataFrame(_named(facts) | facts_of_arms))
+    columns = "cell environment agent arm t replications plays low high bound"
+    return pd.concat(frames, ignore_index=True) if frames else frame([], columns)
+
+
+def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFrame:
+    """Return the growth of regret per unit of ln t in the last decade of rounds, next to that of the lower bound.
+
+    Regret divided by the bound approaches its limit slowly, like 1 / ln T, because it includes early losses. The slope
+    does not include them. It is fitted to each replication, so its interval is valid although the points of a curve
+    are not independent.
+
+    Args:
+        log: What was logged.
+        decades: Length of the fitted part: by default from round T/10 to T; with 2, from T/100.
+        level: Confidence level.
+
+    Returns:
+        Columns cell, environment, agent, first_t, last_t, checkpoints, replications, slope, low, high,
+        bound_slope (the bound's constant, fitted to the same rounds), ratio, ratio_low and ratio_high.
+    """
+    check_level(level)
+    if not decades > 0:
+        raise BadParameter(f"decades must be positive, got {decades}")
+    rows = []
+    for facts in log.cells:
+        t = facts.checkpoints[last_decades(facts.checkpoints, decades)]
+        interval = log.growth(facts, decades, level)
+        known = None if facts.bound is None else facts.bound.at(t)[None, :]
+        bound = NAN if known is None else float(log_slopes(t, known)[0])
+        rows.append(
+            _named(facts)
+            | {
+                "first_t": int(t[0]),
+                "last_t": int(t[-1]),
+                "checkpoints": t.size,
+                "replications": facts.block * interval.replications,
+                "slope": float(interval.mean),
+                "low": float(interval.low),
+                "high": float(interval.high),
+                "bound_slope": bound,
+                **_over_bound(interval, bound),
+            }
+        )
+    return frame(
+        rows,
+        "cell environment agent first_t last_t checkpoints replications slope low high bound_slope ratio ratio_low "
+        "ratio_high",
+    )
+
+
+def pareto(
+    log: Records, x: str = "messages", y: str | None = None, at: int | None = None, level: float = 0.95
+) -> pd.DataFrame:
+    """Return two costs of each cell, and which cells are efficient.
+
+    A cell is efficient if no other agent is better in one cost and at least as good in the other.
+
+    Args:
+        log: What was logged.
+        x: First cost: a log column, or "seconds" (of one core, per replication). More is better for "reward".
+        y: Second cost; the default is the column of `summary`.
+        at: Round; by default the horizon. It must be a checkpoint. Seconds are always for the whole run.
+        level: Confidence level of the intervals.
+
+    Returns:
+        Columns cell, environment, agent, t, replications, efficient, and for each cost its mean, ``<cost>_low`` and
+        ``<cost>_high``. ``efficient`` compares means within each environment. If an agent shares rewards outside the
+        network, its number of messages is NaN, and it is not compared with others.
+    """
+    check_level(level)
+    y = log.column(y)
+    rows: list[dict[str, Any]] = []
+    for facts in log.cells:
+        t = facts.checkpoint(at)
+        row = _named(facts) | {"t": t, "replications": 0}
+        for cost in (x, y):
+            if cost == "seconds":
+                row |= {cost: facts.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
+                continue
+            values, interval = _mean(log, facts, cost, t, level)
+            row |= {
+                cost: float(interval.mean),
+                f"{cost}_low": float(interval.low),
+                f"{cost}_high": float(interval.high),
+            }
+            row["replications"] = facts.block * len(values)
+        rows.append(row)
+    signs = np.array([cost_sign(x), cost_sign(y)])
+    for environment in by_environment(log.cells):
+        here = [row for row in rows if row["environment"] == environment]
+        for row, wins in zip(here, efficient(signs * np.array([[r[x], r[y]] for r in here])), strict=True):
+            row["efficient"] = bool(wins)
+    costs = [name for cost in (x, y) for name in (cost, f"{cost}_low", f"{cost}_high")]
+    return frame(rows, ["cell", "environment", "agent", "t", "replications", *costs, "efficient"])
+
+
+def why_uncounted(facts: CellFacts, messages: FloatArray) -> str | None:
+    """Why an agent's count of messages is no cost of its sharing, in words for a label; None where it is.
+
+    A run says whether its agents share outside the network. Of an older run the agent itself is asked, which is not
+    registered where it came from a plug-in that is not loaded: if it logged no message, nothing is known.
+
+    Args:
+        facts: The cell.
+        messages: What was logged, of any shape.
+    """
+    declared = facts.shares_outside_network
+    if declared is None:
+        try:
+            declared = lookup("agent", facts.agent_name).abilities.shares_outside_network
+        except UnknownName:
+            return None if messages.any() else "unknown whether it shares outside the network: load its plug-in"
+    return "shares outside the network: no messages to count" if declared else None

@@ -1,0 +1,131 @@
+"""Results as people read them: tables of text, which the command line, notebooks and `repr` each lay out their way."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import isnan
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from ..._text.html import Html, html, joined
+from ..._text.numbers import interval, number
+from ..._text.tables import TextTable
+from ..._text.wording import count
+from ...errors import UnknownName
+from ...registry import lookup
+from ..statistics.comparison import cost_sign
+from .cells import CellFacts
+from .grouping import grouped
+from .identification import answer_tables, answering, answers
+from .records import Records
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+__all__ = [
+    "Summary",
+    "as_html",
+    "environment_notes",
+    "pivot_tables",
+    "summary_notes",
+    "summary_tables",
+    "tables_and_notes",
+    "too_good",
+]
+
+Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
+"""`Log.summary`, or its rows: to import pandas takes as long as to read a million replications."""
+
+
+def _rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
+    return summary if isinstance(summary, Sequence) else summary.to_dict("records")
+
+
+def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
+    """All that is said of a summary. Agents that look for the best arm are listed by samples, not by their regret."""
+    stopped = {facts.cell for facts in answering(log)} if column == "regret" else set()
+    rows = [row for row in _rows(summary) if row["cell"] not in stopped]
+    best_arm = answer_tables(answers(log)) if stopped else []
+    return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
+
+
+def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
+    """The summary of a log column as one table for each environment and number of rounds, the best agent first."""
+    groups = grouped(_rows(summary), lambda row: (row["environment"], row["t"]))
+    return [_of_environment(rows, column) for rows in groups.values()]
+
+
+def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
+    rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
+    best, n = rows[0], max(row["replications"] for row in rows)
+    names = [
+        row["agent"] + f" ({row['replications']} of {count(n, 'replication')})" * (row["replications"] < n)
+        for row in rows
+    ]
+    columns = {
+        "agent": names,
+        f"mean {column.replace('_', ' ')}": [number(row[column]) for row in rows],
+        "95 % interval": [interval(row["low"], row["high"]) for row in rows],
+    }
+    title = f"{best['environment']}   T = {best['t']:,}, {count(n, 'replication')}"
+    if bounded := [row for row in rows if not isnan(row["bound"])]:
+        title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
+        columns["ratio to bound"] = [number(row["ratio"], 3) for row in rows]
+    if not all(isnan(row["run_steps_per_s"]) for row in rows):
+        columns["M rounds/s"] = [number(row["run_steps_per_s"] / 1e6, 3) for row in rows]
+    return TextTable.of(title, columns)
+
+
+def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
+    """`Log.pivot` as one table for each environment; ``what`` says which means they are."""
+    return [
+        TextTable(
+            f"{environment}   {what}, by {pivot.columns.name}",
+            ["agent", *map(str, pivot.columns)],
+            [[str(agent), *map(number, row)] for (_, agent), row in zip(rows.index, rows.to_numpy(), strict=True)],
+        )
+        for environment, rows in pivot.groupby(level="environment", sort=False)
+    ]
+
+
+def summary_notes(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
+    """What to know when reading the summary: what the intervals mean, and agents whose regret is too good."""
+    line = "Intervals are for the mean over replications (Student's t)."
+    if not all(isnan(row["bound"]) for row in _rows(summary)):
+        line += " The bound is asymptotic: at finite T, regret can be lower."
+    return [line, *environment_notes(cells), *too_good(summary, cells)]
+
+
+def environment_notes(cells: Sequence[CellFacts]) -> list[str]:
+    """What one must know of the environments to read their results, each line once."""
+    return list(dict.fromkeys(facts.note for facts in cells if facts.note))
+
+
+def too_good(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
+    """A line about agents that only ever played the best arm, oracles aside, where there was a worse one."""
+    perfect = {row["cell"] for row in _rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
+    agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
+    line = (
+        f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "
+        "that arm is the best. To check, run with --shuffle-arms (in Python: shuffle_arms=True)."
+    )
+    return [line] if agents else []
+
+
+def _is_oracle(facts: CellFacts) -> bool:
+    try:
+        return lookup("agent", facts.agent_name).abilities.is_oracle
+    except UnknownName:  # from a plug-in that is not loaded
+        return False
+
+
+def as_html(table: TextTable) -> Html:
+    """The same for a notebook, whose own style it takes."""
+    return html(
+        "<p><b>{title}</b></p><table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>",
+        title=table.title,
+        heads=joined(html("<th>{head}</th>", head=head) for head in table.columns),
+        rows=joined(
+            html("<tr>{cells}</tr>", cells=joined(html("<td>{cell}</td>", cell=cell) for cell in row))
+            for row in table.rows
+        ),
+    )

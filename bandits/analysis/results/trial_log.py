@@ -1,0 +1,170 @@
+"""Logs of neural runs: `bandits.load` returns a `NeuralLog`.
+
+    log = bandits.load("results/psld-20260101T000000Z")
+    log.summary()                          # mean of each metric at its last step, with its 95 % interval
+    log.compare("psnr")                    # compare variants on the same replications, items and networks
+    log.best("psnr", by=["method"])        # for each method, the variant with the best mean
+    log.to_pandas()                        # one row per (trial, replication, step, metric)
+    log.tensors("psld", "reconstruction")  # {replication: array} that the run kept
+
+Data is read only when you ask for it.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import pyarrow.compute as pc
+from numpy.typing import NDArray
+
+from ...errors import BadParameter, NotLogged, did_you_mean
+from ...io.store.run_folder import RunFolder, why_empty
+from .cells import seconds_each
+from .grouping import grouped
+from .trials import summaries as trial_summaries
+from .trials.records import TrialRecords
+from .trials.variants import LISTS, TrialFacts, inside
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+__all__ = ["NeuralLog", "TrialFacts", "open_log"]
+
+
+@dataclass
+class NeuralLog(TrialRecords):
+    """The log of a neural run, or of several.
+
+    Attributes:
+        cells: Facts about each trial and training, in order of declaration.
+        folders: The run folders.
+        skip_damaged: Whether to skip damaged files.
+        damaged: Damaged files skipped so far.
+    """
+
+    def short_labels(self) -> tuple[dict[str, str], list[str]]:
+        """By cell, what tells each trial from the others; and of each registered name, what its trials share.
+
+        Titles stay; and so do all labels where there is one trial only, or short ones would not be unique.
+        """
+        named = grouped(self.trials, lambda facts: facts.trial_name)
+        short, shared = {}, []
+        for name, alike in named.items():
+            first = alike[0].parameters
+            same = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in alike)}
+            if len(alike) > 1 and (common := inside({key: first[key] for key in first if key in same})):
+                shared.append(f"{name}: {common}")
+            for facts in alike:
+                own = inside({key: value for key, value in facts.parameters.items() if key not in same})
+                alone = own if own and len(named) == 1 else f"{name}({own})" if own else name
+                short[facts.cell] = facts.trial if facts.titled else alone
+        if len(self.trials) < 2 or len(set(short.values())) < len(self.trials):
+            return {facts.cell: facts.trial for facts in self.trials}, []
+        return short, shared
+
+    def to_pandas(self, metric: str | None = None) -> pd.DataFrame:
+        """Log rows of all trials, of one metric or of all: columns cell, trial, replication, step, metric, value."""
+        import pandas as pd
+
+        frames = []
+        for facts in self.trials:
+            rows = self.rows(facts)
+            frame = (rows if metric is None else rows.filter(pc.equal(rows["metric"], metric))).to_pandas()
+            frame.insert(0, "trial", facts.trial)
+            frame.insert(0, "cell", facts.cell)
+            frames.append(frame)
+        return pd.concat(frames, ignore_index=True)
+
+    def select(self, trials: Sequence[str] | None = None) -> NeuralLog:
+        """Return the part of the log for some trials, given by label or name.
+
+        Raises:
+            BadParameter: There is no trial with this name.
+        """
+        if trials is None:
+            return self
+        known = {name for facts in self.trials for name in (facts.trial, facts.trial_name)}
+        for name in trials:
+            if name not in known:
+                raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known)}")
+        chosen = [f for f in self.cells if f.kind != "trial" or {f.trial, f.trial_name} & set(trials)]
+        return replace(self, cells=chosen)
+
+    def tensors(self, trial: str, name: str) -> dict[int, NDArray[np.float64]]:
+        """Return a tensor that the run saved, by replication.
+
+        Args:
+            trial: Label of the trial, its name, or its key.
+            name: Name of the tensor.
+
+        Raises:
+            BadParameter: There is no such trial, or there are several.
+            NotLogged: The trial did not save this tensor.
+        """
+        facts = self._called(trial)
+        saved = self.kept(facts)
+        if name not in saved:
+            raise NotLogged(f"{facts.trial} has no tensor '{name}'.{did_you_mean(name, saved)} It has: {sorted(saved)}")
+        return saved[name]
+
+    def kept(self, facts: TrialFacts) -> dict[str, dict[int, NDArray[np.float64]]]:
+        """Return all tensors that a trial saved, but for texts: by name, then by replication."""
+        tensors: dict[str, dict[int, NDArray[np.float64]]] = {}
+        for row in self._saved(facts):
+            if row.get("words") is None:
+                tensor = np.array(row["values"], dtype=np.float64).reshape(row["shape"])
+                tensors.setdefault(row["name"], {})[row["replication"]] = tensor
+        return tensors
+
+    def texts(self, facts: TrialFacts) -> dict[str, dict[int, list[tuple[str, float]]]]:
+        """Return all texts that a trial saved, as words with a number each: by name, then by replication."""
+        texts: dict[str, dict[int, list[tuple[str, float]]]] = {}
+        for row in self._saved(facts):
+            if row.get("words") is not None:
+                text = list(zip(row["words"], row["values"], strict=True))
+                texts.setdefault(row["name"], {})[row["replication"]] = text
+        return texts
+
+    def _saved(self, facts: TrialFacts) -> Iterator[dict[str, Any]]:
+        for table in self._folder_of(facts).tensors(facts.cell):
+            yield from table.to_pylist()
+
+    def _called(self, trial: str) -> TrialFacts:
+        named = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]
+        named = named or [facts for facts in self.trials if trial == facts.trial_name]
+        if len(named) != 1:
+            known = [facts.trial for facts in self.trials]
+            raise BadParameter(
+                f"{len(named)} trials are called '{trial}'.{did_you_mean(trial, known)} There are: {known}"
+            )
+        return named[0]
+
+    def verdicts(self) -> None:
+        """Return None: a neural run has a fixed number of replications."""
+
+    def why_empty(self) -> str:
+        """Return one line that says why there are no results."""
+        return why_empty(self.folders)
+
+    summary = trial_summaries.summary
+    compare = trial_summaries.compare
+    comparisons = trial_summaries.comparisons
+    best = trial_summaries.best
+
+
+def open_log(folders: Sequence[RunFolder], skip_damaged: bool = False) -> NeuralLog:
+    """Open neural runs as one log."""
+    cells = []
+    for folder in folders:
+        timing = folder.facts()["timing"]
+        for row in folder.cells().to_pylist():
+            row["parameters"] = json.loads(row["parameters"])
+            row.update({name: tuple(row.get(name) or ()) for name in LISTS})
+            row.update({name: bool(row.get(name)) for name in ("control", "reference", "claimed")})
+            cells.append(TrialFacts(**row, seconds=seconds_each(timing, row["cell"]), run=folder.place))
+    return NeuralLog(cells, list(folders), skip_damaged)

@@ -1,0 +1,159 @@
+"""What a neural run says of the claim that it tries: of each task one comparison by its most telling metric."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+
+from ...._text.comparisons import claim_line, gain_text
+from ...._text.wording import count
+from ...statistics.comparison import Comparison, Gain, gains_over
+from ..grouping import grouped
+from .records import TrialRecords
+from .summaries import deciding
+from .variants import Variant, inside
+
+__all__ = ["Outcome", "by_task", "in_one_sentence", "method_of", "outcomes_of", "representatives"]
+
+_IN_WORDS = 3  # tasks whose outcomes fit into a sentence
+_IN_NUMBERS = 6  # tasks whose differences do
+
+
+@dataclass(frozen=True)
+class Outcome:
+    """Two variants of a task, compared by its most telling metric.
+
+    Attributes:
+        task: What is asked; empty where there is one task.
+        metric: The metric.
+        about: The variant that the claim is about, or the best one.
+        other: What it is compared with: the reference, or the best of the others.
+        gain: How much better ``about`` is.
+        methods: What tells the two apart, in short.
+        ahead: Controls, such as a bound or doing nothing, whose mean is better than that of ``about``.
+    """
+
+    task: str
+    metric: str
+    about: str
+    other: str
+    gain: Gain
+    methods: tuple[str, str]
+    ahead: tuple[str, ...] = ()
+
+    @property
+    def line(self) -> str:
+        """The outcome in plain words."""
+        return claim_line(*self.methods, self.metric, asdict(self.gain))
+
+
+def by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
+    """Variants of the same task together, in order of declaration."""
+    return list(grouped(variants, lambda variant: variant.first.asked).values())
+
+
+def representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str, Variant]:
+    """The best variant of each method of a task, by its name; every variant where none has the parameter ``method``."""
+    best: dict[str, Variant] = {}
+    for variant in best_first(log, variants):
+        best.setdefault(method_of(variant), variant)
+    return dict(sorted(best.items(), key=lambda item: variants.index(item[1])))
+
+
+def method_of(variant: Variant) -> str:
+    """The parameter ``method`` of a variant, or its label where it has none."""
+    return str(variant.first.parameters.get("method") or variant.label)
+
+
+def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
+    """Titles, methods, names or parameters: the first that differ, without what two variants share."""
+    a, b = variant.first, other.first
+    own = [
+        inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
+    ]
+    methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
+    for first, second in () if a.titled or b.titled else (methods, (a.trial_name, b.trial_name), own):
+        if first and second and first != second:
+            return first, second
+    return variant.label, other.label
+
+
+def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
+    """Variants of a task by the mean of its most telling metric; as declared where nobody says which way is better."""
+    if (judged := deciding(log, variants)) is None:
+        return list(variants)
+    metric, way = judged
+
+    def rank(variant: Variant) -> float:
+        mean = (
+            float(log.variant_values(variant, metric).values.mean())
+            if metric in log.metrics(variant.first)
+            else math.nan
+        )
+        return math.inf if math.isnan(mean) else -mean if way == "larger" else mean
+
+    return sorted(variants, key=rank)
+
+
+def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
+    """Of each task how the variant that the claim is about does against the reference.
+
+    Without a declared one it is the best variant that is no control, and without a reference the next best one. After a
+    search it is the variant that was found. Tasks of whose metrics nobody says which way is better have no outcome.
+
+    Args:
+        log: What was logged.
+        comparisons: Its comparisons: `bandits.analysis.results.trials.summaries.comparisons`.
+    """
+    return [outcome for variants in by_task(log.variants()) if (outcome := _of_task(log, variants, comparisons))]
+
+
+def _of_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
+    ordered = best_first(log, variants)
+    contenders = [variant for variant in ordered if not variant.first.control]
+    tuned = [variant for variant in ordered if any(facts.cell == log.search.get("best") for facts in variant.trials)]
+    claimed = [variant for variant in contenders if any(facts.claimed for facts in variant.trials)]
+    references = [variant for variant in variants if any(facts.reference for facts in variant.trials)]
+    about = next((variant for variant in tuned or claimed or contenders if variant not in references), None)
+    rivals = [variant for variant in references or contenders if variant is not about]
+    if (judged := deciding(log, variants)) is None or about is None or not rivals:
+        return None
+    other = min(rivals, key=lambda variant: method_of(variant) == method_of(about))  # another method first
+    metric, task, labels = judged[0], about.task, {about.label, other.label}
+    pair = [p for p in comparisons if (p.column, p.task) == (metric, task) and {p.agent, p.other} == labels]
+    if (gain := gains_over(pair, other.label).get(about.label)) is None:
+        return None
+    ahead = tuple(method_of(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
+    return Outcome(task, metric, about.label, other.label, gain, _short_names(about, other), ahead)
+
+
+def in_one_sentence(outcomes: Sequence[Outcome]) -> str:
+    """What a run says, and which controls do better than its best method; empty where it says nothing."""
+    controls = Counter(name for outcome in outcomes for name in outcome.ahead)
+    ahead = ", ".join(f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items())
+    if not controls:
+        return _compared(outcomes)
+    return f"{_compared(outcomes)}. Controls that do better: {ahead if len(outcomes) > 1 else ', '.join(controls)}"
+
+
+def _compared(outcomes: Sequence[Outcome]) -> str:
+    """Of a few tasks in full, of many by counting them."""
+    if len(outcomes) <= _IN_WORDS:
+        return "; ".join(f"{outcome.task}: {outcome.line}" if outcome.task else outcome.line for outcome in outcomes)
+    better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
+    worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
+    names = {outcome.methods for outcome in outcomes}
+    about, other = names.pop() if len(names) == 1 else ("the best method", "the one that it is compared with")
+    tasks, rest = count(len(outcomes), "task"), len(outcomes) - better - worse
+    if better + worse:
+        sentence = (
+            f"{about} is better than {other} on {better} of {tasks}, worse on {worse}, and not separated on {rest}"
+        )
+    else:
+        sentence = f"{about} and {other} are not separated on any of {tasks}"
+    if len(outcomes) > _IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
+        return sentence
+    gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)
+    return f"{sentence}; {outcomes[0].metric} gained: {gains}"

@@ -1,0 +1,137 @@
+"""What trials logged, as arrays: metrics of trials and of variants."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from ....errors import DamagedPart, NotLogged, did_you_mean
+from ....io.store.run_folder import SCHEMA, RunFolder
+from ....numerics.arrays import FloatArray, IntArray
+from .variants import TrialFacts, Values, Variant, variants_of
+
+__all__ = ["TrialRecords"]
+
+
+@dataclass
+class TrialRecords:
+    """Trials and their logged metrics.
+
+    Attributes:
+        cells: What is known of each trial, in order of declaration, and of each training.
+        folders: Where the runs lie.
+        skip_damaged: Go on without damaged files.
+        damaged: Damaged files that were skipped so far.
+    """
+
+    cells: list[TrialFacts]
+    folders: list[RunFolder]
+    skip_damaged: bool = False
+    damaged: list[str] = field(default_factory=list)
+    _read: dict[tuple[str, str], pa.Table] = field(default_factory=dict, repr=False)  # by run and cell
+
+    @property
+    def folder(self) -> RunFolder | None:
+        """Where the run lies; None for several runs."""
+        return self.folders[0] if len(self.folders) == 1 else None
+
+    @cached_property
+    def search(self) -> dict[str, Any]:
+        """What `bandits tune` was asked for in this run, and the key of the ``best`` trial; empty for other runs."""
+        return {} if self.folder is None else dict(self.folder.facts().get("tuned", {}))
+
+    @property
+    def trials(self) -> list[TrialFacts]:
+        """Cells that are trials."""
+        return [facts for facts in self.cells if facts.kind == "trial"]
+
+    def rows(self, facts: TrialFacts) -> pa.Table:
+        """Log rows of a cell: replication, step, metric, value."""
+        key = facts.run, facts.cell
+        if key not in self._read:
+            self._read[key] = self._rows(facts)
+        return self._read[key]
+
+    def _folder_of(self, facts: TrialFacts) -> RunFolder:
+        return next(folder for folder in self.folders if folder.place == facts.run)
+
+    def _rows(self, facts: TrialFacts) -> pa.Table:
+        folder, tables = self._folder_of(facts), []
+        for part in folder.unopened_parts(facts.cell):
+            try:
+                tables.append(folder.read_part(part).replace_schema_metadata(None))
+            except DamagedPart as error:
+                if not self.skip_damaged:
+                    raise
+                self.damaged.append(f"{folder.place}/{error.path}")
+        return pa.concat_tables(tables) if tables else SCHEMA.empty_table()
+
+    def metrics(self, facts: TrialFacts) -> list[str]:
+        """Metrics that a trial logged, in alphabetical order."""
+        return sorted(pc.unique(self.rows(facts)["metric"]).to_pylist())
+
+    def values(self, facts: TrialFacts, metric: str, at: int | None = None) -> tuple[int, IntArray, FloatArray]:
+        """A metric at a step, by default each replication's last: the last step, replications (R,) and values (R,).
+
+        Raises:
+            NotLogged: The trial has no such metric, or not at that step.
+        """
+        rows = self.rows(facts)
+        mine = rows.filter(pc.equal(rows["metric"], metric))
+        if not mine.num_rows:
+            known = self.metrics(facts)
+            raise NotLogged(f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
+        if at is not None:
+            mine = mine.filter(pc.equal(mine["step"], at))
+            if not mine.num_rows:
+                raise NotLogged(f"{facts.trial} did not log '{metric}' at step {at}")
+        replications, steps, values = (mine[name].to_numpy() for name in ("replication", "step", "value"))
+        order = np.lexsort((steps, replications))
+        last = order[np.append(np.diff(replications[order]) != 0, True)]  # some end earlier than others
+        return int(steps.max()), replications[last].astype(np.int64), values[last]
+
+    def last(self, facts: TrialFacts, metric: str) -> dict[int, float]:
+        """The last value of a metric, by replication; some may have ended earlier than others.
+
+        Raises:
+            NotLogged: The trial has no such metric.
+        """
+        _, replications, values = self.values(facts, metric)
+        return dict(zip(replications.tolist(), values.tolist(), strict=True))
+
+    def variants(self) -> list[Variant]:
+        """Trials that differ only in the seed of their networks, put together; a plain trial is a variant by itself."""
+        return variants_of(self.trials)
+
+    def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
+        """A metric of a variant at a step, by default its last; trials of it that have not logged it are left out.
+
+        Raises:
+            NotLogged: No trial of the variant has the metric, or not at that step.
+        """
+        having = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
+        steps, numbers, of_trials = zip(*(self.values(facts, metric, at) for facts in having), strict=True)
+        step, replications, values = max(steps), np.concatenate(numbers), np.concatenate(of_trials)
+        if not variant.first.crossed:
+            return Values(step, replications, values)
+        items = replications % variant.first.items if variant.first.items else replications
+        if not (variant.first.pooled or variant.first.networks):
+            return Values(step, replications, values, items)
+        known = sorted({facts.network for facts in self.trials})
+        networks = np.repeat([known.index(facts.network) for facts in having], list(map(len, numbers)))
+        if variant.first.networks:
+            networks = networks * variant.first.networks + replications % variant.first.networks
+        return Values(step, replications, values, items, networks)
+
+    def arms(self) -> list[Variant]:
+        """Another name of `variants`."""
+        return self.variants()
+
+    def arm_values(self, arm: Variant, metric: str, at: int | None = None) -> Values:
+        """Another name of `variant_values`."""
+        return self.variant_values(arm, metric, at)

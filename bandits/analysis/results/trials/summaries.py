@@ -1,0 +1,256 @@
+"""Tables of a `NeuralLog`: means of variants, comparisons of variants, and the best of several."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from ....errors import BadParameter, NotLogged, did_you_mean
+from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
+from ...statistics.intervals import Method
+from .records import TrialRecords
+from .variants import Variant, parameter, references
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+__all__ = ["best", "comparisons", "deciding", "direction", "ranked", "summary"]
+
+_COLUMNS = ["cell", "trial", "task", "metric", "step", "replications", "items", "networks", "mean", "low", "high"]
+_COLUMNS += ["sd", "median", "shared", "count", "seconds"]
+_WELL_KNOWN = ("reward", "accuracy", "psnr", "ssim")  # in this order they say most
+
+
+def summary(
+    log: TrialRecords, at: int | None = None, level: float = 0.95, method: Method = "t", *, metric: str | None = None
+) -> pd.DataFrame:
+    """Return the mean of each metric for each variant, with its interval: one row per variant and metric.
+
+    Trials that differ only in the seed of their networks are one variant. The interval is for the mean over items and
+    networks: see `bandits.analysis.statistics.crossed`.
+
+    Args:
+        log: What was logged.
+        at: Step to summarise; by default the last step of each metric. Metrics without a value at this step are left
+            out.
+        level: Confidence level of the interval for the mean.
+        method: For trials without shared items or networks: "t", "normal" or "bootstrap"; see
+            `bandits.analysis.statistics.intervals.mean_interval`.
+        metric: Only this metric.
+
+    Raises:
+        NotLogged: Nothing was logged at that step, or no trial has the metric.
+
+    Returns:
+        Columns cell (the first of the variant), trial, task, metric, step, replications, items, networks, mean, low,
+        high, sd, median, shared (whether replications share items or networks, so that the interval is from
+        `bandits.analysis.statistics.crossed`), count (whether the metric measures work) and seconds (of a worker, per
+        replication).
+    """
+    import pandas as pd
+
+    rows, lacking, variants = [], None, log.variants()
+    counts = _counts(log, variants)
+    _known(metric, _metrics(log, *variants))
+    for variant in variants:
+        for name in _metrics(log, variant):
+            if metric not in (None, name):
+                continue
+            try:
+                values = log.variant_values(variant, name, at)
+            except NotLogged as error:
+                lacking = error
+                continue
+            row = {
+                "cell": variant.first.cell,
+                "trial": variant.label,
+                "task": variant.task,
+                "metric": name,
+                "step": values.step,
+            }
+            row |= values.summary(level, method)
+            rows.append(row | {"count": name in counts, "seconds": variant.seconds})
+    if lacking is not None and not rows:
+        raise NotLogged(f"nothing was logged at step {at}") from lacking
+    return pd.DataFrame(rows, columns=_COLUMNS)
+
+
+def compare(
+    log: TrialRecords,
+    metric: str | None = None,
+    at: int | None = None,
+    *,
+    against: str | None = None,
+    alpha: float = 0.05,
+    level: float = 0.95,
+) -> pd.DataFrame:
+    """Compare the variants of each task with one variant, or compare every pair: one row per pair.
+
+    Trials with the same seed are compared with the paired t test, on the replications that both have finished. If
+    replications share items and networks, the pairs take this into account: see `bandits.analysis.statistics.crossed`.
+    p-values have Holm's correction for the comparisons of one metric and task. The trials declare which metrics are
+    ``larger_is_better`` or ``smaller_is_better``. For other metrics, the lower variant comes first, and none is called
+    better. Counts are not compared.
+
+    Args:
+        log: What was logged.
+        metric: The metric; by default, every metric that two variants logged.
+        at: Step; by default the last step of each metric.
+        against: Label of the variant to compare with, or a part of the label; "all" for every pair. By default, the
+            experiment decides.
+        alpha: Largest probability of separating any equal pair of a metric and task.
+        level: Confidence level of each pair's interval.
+
+    Returns:
+        The fields of `bandits.analysis.statistics.comparison.Comparison`. The variants are ``agent`` and ``other``,
+        ``environment`` contains metric and task, and ``line`` is the comparison in words.
+
+    Raises:
+        NotLogged: No two variants of a task have logged the metric.
+        BadParameter: There is no such variant, or the metric is a count.
+    """
+    import pandas as pd
+
+    pairs = comparisons(log, metric, at, against=against, alpha=alpha, level=level)
+    return pd.DataFrame([pair.as_row() for pair in pairs])
+
+
+def comparisons(
+    log: TrialRecords,
+    metric: str | None = None,
+    at: int | None = None,
+    *,
+    against: str | None = None,
+    alpha: float = 0.05,
+    level: float = 0.95,
+) -> list[Comparison]:
+    """What `compare` returns, as objects."""
+    variants = log.variants()
+    logged = [_metrics(log, variant) for variant in variants]
+    counts = _counts(log, variants)
+    every = [*ranked(log, variants), *sorted(counts)]
+    _known(metric, every)
+    if metric in counts:
+        raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
+    chosen = references(variants, against)
+    pairs: list[Comparison] = []
+    for compared in [name for name in every if name not in counts] if metric is None else [metric]:
+        for asked in dict.fromkeys(variant.first.asked for variant in variants):
+            here = [i for i, variant in enumerate(variants) if variant.first.asked == asked and compared in logged[i]]
+            reference = next((variants[i].label for i in here if i in chosen), None)
+            if len(here) > 1 and not (chosen and reference is None):
+                pairs += _family(log, [variants[i] for i in here], compared, at, reference, alpha, level)
+    if not pairs:
+        raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
+    return pairs
+
+
+def _family(
+    log: TrialRecords,
+    variants: Sequence[Variant],
+    metric: str,
+    at: int | None,
+    against: str | None,
+    alpha: float,
+    level: float,
+) -> list[Comparison]:
+    """The variants of one task by one metric."""
+    values = [log.variant_values(variant, metric, at) for variant in variants]
+    better = direction(metric, variants)
+    last = max(logged.step for logged in values)
+    task = variants[0].task
+    pairs = compare_samples(
+        f"{metric}, {task}" if task else metric,
+        [logged.sample(variant.label, variant.first.seed) for variant, logged in zip(variants, values, strict=True)],
+        t=last,
+        horizon=last,
+        column=metric,
+        alpha=alpha,
+        level=level,
+        larger_is_better=better == "larger",
+        when=f"step {last}" if len({logged.step for logged in values}) == 1 else "the last step",
+        judged=better is not None,
+        against=against,
+    )
+    return [replace(pair, task=task) for pair in pairs]
+
+
+def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None = None) -> pd.DataFrame:
+    """Return the variant with the best mean for each task, and for each value of the parameters in ``by``.
+
+    Use this to tune parameters. The best of many means is too optimistic, so evaluate the variant on other data.
+
+    Args:
+        log: What was logged.
+        metric: The metric that decides. The trials declare whether more or less is better.
+        by: Parameters such as ["method", "steps"]: the best variant is chosen for each of their values.
+        at: Step; by default the last.
+
+    Returns:
+        Rows of `summary`, with the number of ``candidates``.
+
+    Raises:
+        NotLogged: No trial has the metric.
+        BadParameter: No trial has such a parameter, or nobody says which way is better.
+    """
+    variants = log.variants()
+    _known(metric, _metrics(log, *variants))
+    better = direction(metric, variants)
+    if better is None:
+        raise BadParameter(f"nobody says whether more or less {metric} is better: name it in larger_is_better or so")
+    names = sorted({name for variant in variants for name in parameter(variant)})
+    for name in by:
+        if name not in names:
+            raise BadParameter(f"no trial of this run has the parameter '{name}'.{did_you_mean(name, names)}")
+    table = summary(log, at, metric=metric)
+    agree = {
+        variant.first.cell: str([variant.first.asked, *(parameter(variant).get(name) for name in by)])
+        for variant in variants
+    }
+    means = table["mean"].fillna(-np.inf if better == "larger" else np.inf)  # NaN is no better than any number
+    groups = means.groupby(table["cell"].map(agree), sort=False)
+    rows = groups.idxmax() if better == "larger" else groups.idxmin()
+    return table.loc[rows].assign(candidates=groups.size().to_numpy()).reset_index(drop=True)
+
+
+def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
+    """Metrics that variants logged, the most telling first: what was searched for, the headline, what is judged."""
+    sought = [log.search["metric"]] if log.search else []
+    headline = [name for variant in variants for name in variant.first.headline]
+    judged = [
+        name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
+    ]
+    order = {name: i for i, name in enumerate(dict.fromkeys((*sought, *headline, *_WELL_KNOWN, *judged)))}
+    logged = set(_metrics(log, *variants))
+    return sorted(logged - _counts(log, variants), key=lambda name: (order.get(name, len(order)), name))
+
+
+def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
+    """The most telling metric of a task and its `direction`; None where nobody says which way is better."""
+    metric = next(iter(ranked(log, variants)), "")
+    return (metric, way) if (way := direction(metric, variants)) else None
+
+
+def direction(metric: str, variants: Sequence[Variant]) -> str | None:
+    """Whether "larger" or "smaller" is better; None where nobody says."""
+    if metric in LARGER_IS_BETTER or any(metric in variant.first.larger_is_better for variant in variants):
+        return "larger"
+    return "smaller" if any(metric in variant.first.smaller_is_better for variant in variants) else None
+
+
+def _counts(log: TrialRecords, variants: Sequence[Variant]) -> set[str]:
+    """Metrics that measure work, but for one that `bandits tune` was to make better."""
+    return {name for variant in variants for name in variant.first.counts} - {log.search.get("metric")}
+
+
+def _metrics(log: TrialRecords, *variants: Variant) -> list[str]:
+    return sorted({metric for variant in variants for facts in variant.trials for metric in log.metrics(facts)})
+
+
+def _known(metric: str | None, every: Sequence[str]) -> None:
+    if metric is not None and metric not in every:
+        raise NotLogged(f"no trial has the metric '{metric}'.{did_you_mean(metric, every)} There are: {list(every)}")

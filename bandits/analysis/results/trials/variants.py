@@ -1,0 +1,269 @@
+"""Trials of a neural run, and the variants of a method that they make up.
+
+A variant is all trials that differ only in the seed of their networks.
+
+A trial's class says what its parameters are for (`bandits.neural.batch.Trial`): ``pooled`` ones only choose among
+networks, ``task`` ones say what is asked, and the rest is what a variant is. Variants of one task are compared.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from ....errors import BadParameter, did_you_mean
+from ....numerics.arrays import FloatArray, IntArray
+from ...statistics.comparison import Sample
+from ...statistics.crossed import crossed_mean
+from ...statistics.intervals import Method, mean_interval
+from ..grouping import grouped
+
+__all__ = ["LISTS", "READINGS", "TrialFacts", "Values", "Variant", "inside", "parameter", "references", "variants_of"]
+
+
+@dataclass(frozen=True)
+class TrialFacts:
+    """Facts about a cell: one row of cells.parquet.
+
+    Attributes:
+        cell: Key.
+        kind: "trial", or "training" of a model that trials use.
+        trial: Label.
+        trial_name: Registered name.
+        parameters: Every parameter, as plain data.
+        replications: Number of replications declared.
+        seed: Seed of all randomness, as text (it has 64 bits).
+        seconds: Worker seconds per replication; NaN if unknown.
+        run: Run folder.
+        larger_is_better: Metrics of which more is better.
+        smaller_is_better: Metrics of which less is better.
+        counts: Metrics that count work.
+        headline: Metrics that reports begin with, the most telling first.
+        pooled: Parameters that only choose among networks.
+        task: Parameters that say what is asked.
+        items: Replication r is of item r mod items; None where each is one of its own.
+        networks: Replication r uses network r mod networks; None where all use the same.
+        control: Whether it is there as a bound or a floor.
+        reference: Whether the experiment compares the others of its task with it.
+        claimed: Whether the claim of the experiment is about it.
+    """
+
+    cell: str
+    kind: str
+    trial: str
+    trial_name: str
+    parameters: dict[str, Any]
+    replications: int
+    seed: str
+    seconds: float
+    run: str
+    larger_is_better: tuple[str, ...] = ()
+    smaller_is_better: tuple[str, ...] = ()
+    counts: tuple[str, ...] = ()
+    headline: tuple[str, ...] = ()
+    pooled: tuple[str, ...] = ()
+    task: tuple[str, ...] = ()
+    items: int | None = None
+    networks: int | None = None
+    control: bool = False
+    reference: bool = False
+    claimed: bool = False
+
+    @property
+    def crossed(self) -> bool:
+        """Whether replications share items or networks, and so are not independent."""
+        return bool(self.pooled or self.items or self.networks)
+
+    @property
+    def titled(self) -> bool:
+        """Whether it was given a name of its own."""
+        return self.trial.partition("(")[0] != self.trial_name
+
+    @property
+    def plain(self) -> bool:
+        """Whether its class says nothing of what its parameters are for: it is a variant by itself."""
+        return not (self.crossed or self.task)
+
+    @property
+    def network(self) -> str:
+        """Which network it has."""
+        return _text({name: self.parameters.get(name) for name in self.pooled})
+
+    @property
+    def asked(self) -> str:
+        """What is asked of it: equal for trials that can be compared."""
+        return _text([self.trial_name, {name: self.parameters.get(name) for name in self.task}]) if self.task else ""
+
+    @property
+    def own(self) -> dict[str, Any]:
+        """The parameters that make its variant."""
+        return {name: value for name, value in self.parameters.items() if name not in (*self.pooled, *self.task)}
+
+
+@dataclass(frozen=True)
+class Values:
+    """A metric of a variant at a step.
+
+    Attributes:
+        step: When it was logged.
+        replications: Number of the replication of each value, (N,).
+        values: (N,).
+        items: Which item each is of, (N,), where items or networks are shared; None in plain trials.
+        networks: Which network each is of, (N,); None where there is none.
+    """
+
+    step: int
+    replications: IntArray
+    values: FloatArray
+    items: IntArray | None = None
+    networks: IntArray | None = None
+
+    def sample(self, agent: str, noise: str) -> Sample:
+        """What is compared."""
+        if self.items is None:
+            return Sample(agent, noise, self.replications, self.values)
+        return Sample(agent, noise, self.replications, self.values, (self.items, self.networks))
+
+    def summary(self, level: float, method: Method) -> dict[str, Any]:
+        """Mean with its interval, and what it is over; ``method`` is for values that share nothing."""
+        n = len(np.unique(self.replications))
+        if self.items is None:
+            interval = mean_interval(self.values, level, method)
+            ends = (float(interval.mean), float(interval.low), float(interval.high))
+            items, networks = n, 1
+        else:
+            networks_of = np.zeros(len(self.items), dtype=np.int64) if self.networks is None else self.networks
+            estimate = crossed_mean(self.values, self.items, networks_of, level)
+            ends, items, networks = (estimate.mean, estimate.low, estimate.high), estimate.items, estimate.networks
+        return {
+            "replications": n,
+            "items": items,
+            "networks": networks,
+            **dict(zip(("mean", "low", "high"), ends, strict=True)),
+            "sd": float(self.values.std(ddof=1)) if len(self.values) > 1 else float("nan"),
+            "median": float(np.median(self.values)) if len(self.values) else float("nan"),
+            "shared": self.items is not None,
+        }
+
+
+@dataclass(frozen=True)
+class Variant:
+    """Trials that differ in nothing but their networks.
+
+    Attributes:
+        trials: Its trials, one for each network.
+        label: What tells it from other variants; unique in a run.
+        task: What is asked, where that differs in the run: "operator=box".
+    """
+
+    trials: tuple[TrialFacts, ...]
+    label: str
+    task: str = ""
+
+    @property
+    def first(self) -> TrialFacts:
+        """One of the trials."""
+        return self.trials[0]
+
+    @property
+    def seconds(self) -> float:
+        """Worker seconds per replication of one trial."""
+        return float(np.mean([facts.seconds for facts in self.trials]))
+
+
+def variants_of(trials: Sequence[TrialFacts]) -> list[Variant]:
+    """Put trials together, in order of declaration."""
+    groups = grouped(trials, lambda facts: _key(facts, trials))
+    labels = _labels([group[0] for group in groups.values()])
+    return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
+
+
+def _key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
+    """Equal for trials of one variant; a trial that pools nothing is a variant, and so is one that is there twice."""
+    if not facts.pooled:
+        return (facts.run, facts.cell)
+    earlier = sum(other.cell == facts.cell for other in trials[: trials.index(facts)])
+    return (facts.trial_name, facts.seed, facts.asked, _text(facts.own), str(earlier))
+
+
+def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
+    """Label and task of variants, each given by one of its trials: the parameters in which variants differ."""
+    labels = []
+    by_name = grouped(heads, lambda facts: facts.trial_name)
+    differing = {name: _differing(alike) for name, alike in by_name.items()}
+    several = len({facts.trial_name for facts in heads if facts.task}) > 1
+    for facts in heads:
+        vary = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
+        of_task = inside({name: facts.parameters[name] for name in facts.task if name in vary})
+        of_variant = inside({name: value for name, value in facts.own.items() if name in vary})
+        task = ", ".join(part for part in (facts.trial_name if several else "", of_task) if part)
+        label = facts.trial if facts.plain or facts.titled else of_variant or facts.trial_name
+        labels.append((label, task if facts.task else ""))
+    if len(set(labels)) == len(labels):
+        return labels
+    return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
+
+
+def _differing(alike: Sequence[TrialFacts]) -> set[str]:
+    """The parameters that have several values."""
+    known = {name for facts in alike for name in facts.parameters}
+    return {name for name in known if len({_text(facts.parameters.get(name)) for facts in alike}) > 1}
+
+
+def references(variants: Sequence[Variant], against: str | None) -> set[int]:
+    """Numbers of the variants that others are compared with, at most one for each task; none where every pair is.
+
+    Args:
+        variants: All variants.
+        against: A label, or a part of one that no other variant of the task has; "all" for every pair; None leaves it
+            to what the experiment declares.
+
+    Raises:
+        BadParameter: A task has no such variant, or several.
+    """
+    if against == "all":
+        return set()
+    if against is None:
+        return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
+    chosen = set()
+    for mine in grouped(range(len(variants)), lambda i: variants[i].first.asked).values():
+        named = [i for i in mine if variants[i].label == against] or [i for i in mine if against in variants[i].label]
+        if len(named) != 1:
+            known = [variants[i].label for i in mine]
+            where = f" where {variants[mine[0]].task}" if variants[mine[0]].task else ""
+            raise BadParameter(
+                f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
+            )
+        chosen.add(named[0])
+    return chosen
+
+
+def parameter(variant: Variant) -> dict[str, Any]:
+    """Parameters of a variant by name; those of a mapping stand for themselves."""
+    flat: dict[str, Any] = {}
+    for name, value in variant.first.parameters.items():
+        flat |= value if isinstance(value, Mapping) else {name: value}
+    return flat
+
+
+def inside(parameters: Mapping[str, Any]) -> str:
+    """Parameters as words, without what is None or empty; those of a mapping and a method's name stand alone."""
+    words = []
+    for name, value in parameters.items():
+        if isinstance(value, Mapping):
+            words += [f"{key}={entry}" for key, entry in value.items()]
+        elif value is not None and value != "":
+            words.append(str(value) if name == "method" else f"{name}={value}")
+    return ", ".join(words)
+
+
+def _text(data: Any) -> str:
+    return json.dumps(data, sort_keys=True)
+
+
+LISTS = ("larger_is_better", "smaller_is_better", "counts", "headline", "pooled", "task")
+READINGS = (*LISTS, "control")  # how a log is read: a later version of a trial may say more

@@ -1,0 +1,336 @@
+"""Comparisons of agents: each a row of numbers and a sentence for people.
+
+Agents of one seed share the noise of a replication, so they are compared on the same replications: the spread that
+counts is that of the difference, often a fraction of either agent's own. Agents of different seeds are compared
+without pairs.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from itertools import combinations
+from typing import Any
+
+import numpy as np
+
+from ..._text.comparisons import pair_line
+from ..._text.wording import count
+from ...numerics.arrays import FloatArray, IntArray
+from .correction import holm
+from .crossed import crossed_mean
+from .intervals import check_level
+from .significance import TestResult, gaps, independent_test, paired_p_values, paired_test, replications_needed, shared
+
+__all__ = [
+    "LARGER_IS_BETTER",
+    "SMALLER_IS_BETTER",
+    "Comparison",
+    "Gain",
+    "Sample",
+    "compare_samples",
+    "cost_sign",
+    "gains_over",
+    "reference_of",
+]
+
+LARGER_IS_BETTER = frozenset({"reward", "fitted", "holders", "accuracy", "psnr", "ssim"})
+SMALLER_IS_BETTER = frozenset({"regret", "messages", "bits", "samples", "wrong", "unsolved"})
+TOGETHER = 10_000  # replications: with more, one test at a time is as fast, and needs less memory
+
+
+@dataclass(frozen=True)
+class Sample:
+    """What one agent reached in each replication of an environment.
+
+    Attributes:
+        agent: Label.
+        noise: Samples of one noise share it, replication by replication.
+        replications: Numbers of the finished replications, increasing, (R,).
+        values: What is compared, (R,).
+        crossed: Of values that items and networks share: which item each is of, (R,), and which network, (R,), or None
+            where there is no network. A replication counts once for each network.
+        pairs: What is paired, in words, where values are not those of replications.
+    """
+
+    agent: str
+    noise: str
+    replications: IntArray
+    values: FloatArray
+    crossed: tuple[IntArray, IntArray | None] | None = None
+    pairs: str | None = None
+
+    @property
+    def networks(self) -> IntArray | None:
+        """Which network each value is of; None where there is none."""
+        return None if self.crossed is None else self.crossed[1]
+
+    def for_each(self, networks: IntArray | None) -> Sample:
+        """The same, its values there for each network of another, where it has none of its own."""
+        if self.networks is not None:
+            return self
+        items = self.replications if self.crossed is None else self.crossed[0]
+        numbers = np.zeros(1, dtype=np.int64) if networks is None else np.unique(networks)
+        n = len(numbers)
+        return replace(
+            self,
+            replications=np.tile(self.replications, n),
+            values=np.tile(self.values, n),
+            crossed=(np.tile(items, n), np.repeat(numbers, len(self.replications))),
+        )
+
+
+@dataclass(frozen=True)
+class _Test:
+    """A test of two agents, seen from the one with the better mean; the fields are those of `Comparison`."""
+
+    agent: str
+    other: str
+    paired: bool
+    pairs: str | None
+    result: TestResult
+
+    def needed(self, alpha: float, power: float) -> float:
+        """Replications of each agent that would separate them; without pairs the difference varies by both spreads."""
+        effect = self.result.effect_size if self.paired else self.result.effect_size / math.sqrt(2)
+        return math.inf if self.pairs else replications_needed(effect, alpha, power)
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """Two agents on one environment.
+
+    Attributes:
+        environment: Label.
+        t: Round; ``at_horizon`` says whether it is the last one.
+        at_horizon: See ``t``.
+        column: What is compared.
+        agent, other: Labels; the first has the better mean.
+        gain: Difference of the means, at least 0.
+        low, high: Confidence interval for the gain, for this pair alone, at ``level``.
+        level: Confidence level of the interval.
+        effect_size: Gain in standard deviations of the paired difference (Cohen's d_z; pooled where not paired).
+        p: Two-sided p-value of equal means: paired t test, or Welch's.
+        p_holm: The same, corrected by Holm for all pairs of the family.
+        family: Number of pairs compared on this environment: the family over which p_holm is corrected.
+        alpha: Bound on the probability of separating any equal pair of the family.
+        separated: Whether p_holm is at most alpha.
+        replications: Pairs of replications; the smaller sample if not paired. Of replays of one log, its halves.
+        paired: Whether the agents share their noise.
+        when: The step in words, such as "step 100", if ``t`` is not a round.
+        judged: Whether it is known if less or more is better. If not, the first agent is the one with the lower mean.
+        pairs: What was paired, in words, if replications are not independent: "600 pairs (200 items, 3 networks)".
+        task: Of trials, the parameters that those compared have in common; empty if there are none.
+        enough: Replications from which the skewness of the differences does no harm to a single test at 5 % (Cochran's
+            rule). With fewer, p can be too small.
+        replications_80, replications_90: Replications that would separate the two with power 80 % and 90 %, at level
+            alpha / family (the strictest that Holm may ask for), if the effect size is the true one.
+    """
+
+    environment: str
+    t: int
+    at_horizon: bool
+    column: str
+    agent: str
+    other: str
+    gain: float
+    low: float
+    high: float
+    level: float
+    effect_size: float
+    p: float
+    p_holm: float
+    family: int
+    alpha: float
+    separated: bool
+    replications: int
+    paired: bool
+    replications_80: float
+    replications_90: float
+    when: str | None = None
+    judged: bool = True
+    pairs: str | None = None
+    enough: float = 0.0
+    task: str = ""
+
+    @property
+    def line(self) -> str:
+        """The comparison in plain words."""
+        return pair_line(vars(self))
+
+    def as_row(self) -> dict[str, Any]:
+        """Every field and the line: a row of `bandits.Log.compare`."""
+        row = vars(self) | {"line": self.line}
+        if self.when is None:  # agents on environments
+            del row["when"], row["judged"], row["pairs"], row["task"]
+        return row
+
+
+def cost_sign(column: str) -> float:
+    """What turns values of a column into costs: -1 if more is better, else 1."""
+    return -1.0 if column in LARGER_IS_BETTER else 1.0
+
+
+def compare_samples(
+    environment: str,
+    samples: Sequence[Sample],
+    *,
+    t: int,
+    horizon: int,
+    column: str,
+    alpha: float,
+    level: float,
+    larger_is_better: bool | None = None,
+    when: str | None = None,
+    judged: bool | None = None,
+    against: str | None = None,
+    only: str | None = None,
+) -> list[Comparison]:
+    """Compare every pair of agents of one environment, the best first: the family of Holm's correction.
+
+    Whether larger is better is known by the name of the column, unless it is given; of other names nobody knows it, and
+    the first agent is the one with the lower mean. With ``against``, the label of one agent, the family is that agent's
+    comparisons with each other one. With ``only`` instead, the family is whole, and that agent's comparisons are
+    returned.
+    """
+    judged = column in LARGER_IS_BETTER | SMALLER_IS_BETTER if judged is None else judged
+    check_level(alpha, "alpha")
+    check_level(level)
+    sign = cost_sign(column) if larger_is_better is None else -1.0 if larger_is_better else 1.0
+    ordered = sorted(samples, key=lambda sample: sign * float(sample.values.mean()))
+    tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, only if against is None else against)]
+    others = [] if only is None else [sample for sample in ordered if sample.agent != only]
+    rest = _p_values(others, sign)
+    p_holm = holm(np.concatenate([[test.result.p for test in tests], rest]))
+    family = len(p_holm)
+    return [
+        Comparison(
+            environment=environment,
+            t=t,
+            at_horizon=t == horizon,
+            column=column,
+            agent=test.agent,
+            other=test.other,
+            gain=test.result.difference,
+            low=test.result.low,
+            high=test.result.high,
+            level=level,
+            effect_size=test.result.effect_size,
+            p=test.result.p,
+            p_holm=float(corrected),
+            family=family,
+            alpha=alpha,
+            separated=bool(corrected <= alpha),
+            replications=test.result.replications,
+            paired=test.paired,
+            replications_80=test.needed(alpha / family, 0.8),
+            replications_90=test.needed(alpha / family, 0.9),
+            when=when,
+            judged=judged,
+            pairs=test.pairs,
+            enough=test.result.enough,
+        )
+        for test, corrected in zip(tests, p_holm, strict=False)
+    ]
+
+
+@dataclass(frozen=True)
+class Gain:
+    """How much better than the reference an agent is, negative where it is worse.
+
+    Attributes:
+        mean, low, high: With the interval of this pair alone.
+        p: Corrected by Holm.
+        separated: Whether p is at most alpha.
+    """
+
+    mean: float
+    low: float
+    high: float
+    p: float
+    separated: bool
+
+
+def reference_of(pairs: Sequence[Comparison]) -> str | None:
+    """The agent that all of several pairs have in common."""
+    if len(pairs) < 2:
+        return None
+    common = set.intersection(*({pair.agent, pair.other} for pair in pairs))
+    return common.pop() if common else None
+
+
+def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
+    """By agent, how much better than the reference it is."""
+    gains = {}
+    for pair in pairs:
+        agent = pair.other if pair.agent == reference else pair.agent
+        mean, low, high = (pair.gain, pair.low, pair.high)
+        if pair.agent == reference:
+            mean, low, high = -mean, -high, -low
+        gains[agent] = Gain(mean, low, high, pair.p_holm, pair.separated)
+    return gains
+
+
+def _pairs_with(samples: Sequence[Sample], agent: str | None) -> list[tuple[Sample, Sample]]:
+    """The pairs of one agent, or all pairs, in the order of the samples."""
+    if agent is None:
+        return list(combinations(samples, 2))
+    mine = [i for i, sample in enumerate(samples) if sample.agent == agent]
+    return [(samples[min(i, j)], samples[max(i, j)]) for i in mine for j in range(len(samples)) if j != i]
+
+
+def _p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
+    """The p-values of all pairs."""
+    if samples and len(samples[0].values) <= TOGETHER and all(_alike(sample, samples[0]) for sample in samples):
+        values = sign * np.stack([sample.values for sample in samples])
+        return np.concatenate([paired_p_values(row, values[i + 1 :]) for i, row in enumerate(values)])
+    return np.array([_test(a, b, 0.95, sign).result.p for a, b in combinations(samples, 2)])
+
+
+def _alike(a: Sample, b: Sample) -> bool:
+    """Whether the values of two agents are paired as they stand."""
+    together = a.crossed is None and b.crossed is None and a.noise == b.noise
+    return together and np.array_equal(a.replications, b.replications)
+
+
+def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
+    """The test that fits the two."""
+    crossed, pairs = a.crossed is not None or b.crossed is not None, a.pairs
+    if crossed:
+        result, pairs = _crossed_test(a, b, level, sign)
+    elif a.noise == b.noise:
+        in_a, in_b = shared(a.replications, b.replications)
+        result = paired_test(sign * a.values[in_a], sign * b.values[in_b], level)
+    else:
+        result = independent_test(sign * a.values, sign * b.values, level)
+    if result.difference < 0:
+        a, b, result = b, a, _turned(result)
+    return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
+
+
+def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[TestResult, str]:
+    """Paired by replication, and so by item, and by network; agents of different noise still share the last two.
+
+    An agent without networks is paired with every network of the other.
+    """
+    tells = a.crossed is not None  # which items there are; one of the two does
+    a, b = a.for_each(b.networks), b.for_each(a.networks)
+    assert a.crossed is not None and b.crossed is not None and a.networks is not None and b.networks is not None
+    keys = (a.networks << 32) + a.replications, (b.networks << 32) + b.replications
+    _, in_a, in_b = np.intersect1d(*keys, assume_unique=True, return_indices=True)
+    gap = gaps(sign * a.values[in_a], sign * b.values[in_b])
+    items = a.crossed[0][in_a] if tells else b.crossed[0][in_b]
+    estimate = crossed_mean(gap, items, a.networks[in_a], level)
+    effect = (
+        estimate.mean / estimate.sd if estimate.sd else math.copysign(math.inf, estimate.mean) if estimate.mean else 0.0
+    )
+    result = TestResult(estimate.mean, estimate.low, estimate.high, effect, estimate.p, estimate.sd, estimate.values)
+    of = f"{count(estimate.items, 'item')}, {count(estimate.networks, 'network')}"
+    return result, f"{count(estimate.values, 'pair')} ({of})"
+
+
+def _turned(result: TestResult) -> TestResult:
+    """The same comparison seen from the other agent."""
+    low, high = -result.high, -result.low
+    return replace(result, difference=-result.difference, low=low, high=high, effect_size=-result.effect_size)

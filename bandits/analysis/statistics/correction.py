@@ -1,0 +1,22 @@
+"""Correction of p-values for the number of tests; scipy lacks Holm's."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+
+__all__ = ["holm"]
+
+
+def holm(p: FloatArray) -> FloatArray:
+    """Holm's (1979) adjusted p-values: rejecting those at most alpha errs anywhere with probability at most alpha.
+
+    Whatever the dependence of the tests. NaN stays NaN and is no member of the family.
+    """
+    adjusted = np.full(p.shape, np.nan)
+    known = np.flatnonzero(~np.isnan(p))
+    order = known[np.argsort(p[known], kind="stable")]
+    steps = np.arange(order.size, 0, -1) * p[order]
+    adjusted[order] = np.minimum(np.maximum.accumulate(steps), 1.0) if order.size else steps
+    return adjusted

@@ -1,0 +1,248 @@
+"""Groups of visitors compared: rates of yes and no, or means of amounts, from totals alone.
+
+    a, b = Group(1000, 0.050), Group(1000, 0.095)      # visitors and the share who bought
+    interval(b)                                        # where the rate of b may lie
+    difference(a, b)                                   # b minus a, with its interval and p-value
+    best_of([a, b])                                    # chance that each is the best, and what is lost if it is not
+    split_p([1000, 1000], [0.5, 0.5])                  # were visitors split as planned?
+
+A p-value is at most 1 - level exactly if its interval does not hold 0. If more than two groups are compared, say how
+many: p-values and intervals then hold for all pairs together.
+
+Rates have Wilson's interval, and their difference that of Miettinen and Nurminen, which does well in a comparison of
+eleven methods [1]. All pairs of groups are corrected with Tukey's studentised range, as in scipy.stats.tukey_hsd.
+
+References:
+    [1] Newcombe, "Interval estimation for the difference between independent proportions: comparison of eleven
+        methods", Statistics in Medicine 17 (1998).
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cache
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.arrays import FloatArray
+from .intervals import check_level, half_width
+
+__all__ = ["Difference", "Group", "best_of", "difference", "interval", "split_p", "tail_of_each"]
+
+LEAST_EXPECTED = 1  # of yes and of no in each group, for the score to be about normal
+
+
+@dataclass(frozen=True)
+class Group:
+    """What is known of a group.
+
+    Attributes:
+        n: Number of visitors.
+        mean: Mean of their values; of yes and no, the share of yes.
+        sd: Standard deviation of the values (ddof = 1). None: each value is yes or no, 1 or 0.
+    """
+
+    n: int
+    mean: float
+    sd: float | None = None
+
+    def __post_init__(self) -> None:
+        """Refuse what no group has.
+
+        Raises:
+            BadParameter: There are no visitors, or a rate is not between 0 and 1.
+        """
+        if self.n < 1:
+            raise BadParameter(f"a group has at least one visitor, got {self.n}")
+        if self.sd is None and not 0 <= self.mean <= 1:
+            raise BadParameter(f"a rate lies between 0 and 1, got {self.mean:g}: give the sd of amounts")
+
+    @classmethod
+    def of(cls, values: FloatArray) -> Group:
+        """The group with these amounts, (n,)."""
+        return cls(len(values), float(values.mean()), float(values.std(ddof=1)) if len(values) > 1 else math.nan)
+
+    @classmethod
+    def of_sums(cls, n: int, total: float, squares: float) -> Group:
+        """The group whose amounts have this sum and this sum of squares."""
+        variance = (squares - total**2 / n) / (n - 1) if n > 1 else math.nan
+        return cls(n, total / n, math.sqrt(max(variance, 0.0)))
+
+    @property
+    def spread(self) -> float:
+        """Standard deviation of a value."""
+        return math.sqrt(self.mean * (1 - self.mean)) if self.sd is None else self.sd
+
+
+@dataclass(frozen=True)
+class Difference:
+    """The mean of a second group minus that of a first.
+
+    Attributes:
+        difference, low, high: The difference with its confidence interval.
+        p: Two-sided p-value of equal means.
+    """
+
+    difference: float
+    low: float
+    high: float
+    p: float
+
+
+def interval(group: Group, level: float = 0.95) -> tuple[float, float]:
+    """Confidence interval for the mean of a group: Wilson's for a rate, Student's for amounts."""
+    from scipy.special import ndtri
+
+    check_level(level)
+    if group.sd is not None:
+        half = float(half_width(np.asarray(group.sd), group.n, level))
+        return group.mean - half, group.mean + half
+    z2 = float(ndtri((1 + level) / 2)) ** 2 / group.n
+    middle, half = group.mean + z2 / 2, math.sqrt(z2 * (group.mean * (1 - group.mean) + z2 / 4))
+    return max((middle - half) / (1 + z2), 0.0), min((middle + half) / (1 + z2), 1.0)
+
+
+def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2) -> Difference:
+    """Second minus first: the score test for rates, Fisher's exact one for rare ones, Welch's t test for amounts.
+
+    Args:
+        first: A group. Amounts need two visitors at least; with fewer, interval and p-value are NaN.
+        second: Another one.
+        level: Confidence level of the interval.
+        groups: How many groups are compared with each other. The p-value and the interval are corrected for all their
+            pairs: no pair of equal groups is told apart with probability ``level``.
+    """
+    from scipy.special import comb, ndtr, ndtri, stdtr, stdtrit
+
+    check_level(level)
+    gap = float(second.mean - first.mean)
+    tail = tail_of_each(level, groups)
+    if first.sd is None and second.sd is None:
+        p = max(2 * float(ndtr(-abs(_score(first, second, 0.0)))), _exact(first, second))
+        low, high = _score_ends(first, second, -float(ndtri(tail)))
+    else:
+        parts = [group.spread**2 / group.n for group in (first, second)]
+        error = math.sqrt(sum(parts))
+        if min(first.n, second.n) < 2 or math.isnan(error):
+            return Difference(gap, math.nan, math.nan, math.nan)
+        if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # each has one value: a permutation test
+            p = min(2 / float(comb(first.n + second.n, first.n)), 1.0) if gap else 1.0
+            return Difference(gap, gap, gap, p)
+        freedom = error**4 / sum(part**2 / (group.n - 1) for part, group in zip(parts, (first, second), strict=True))
+        half = -float(stdtrit(freedom, tail)) * error
+        p, low, high = 2 * float(stdtr(freedom, -abs(gap) / error)), gap - half, gap + half
+    if groups > 2:
+        from scipy.stats import studentized_range  # takes a second to import
+
+        p = float(studentized_range.sf(-math.sqrt(2) * ndtri(p / 2), groups, np.inf)) if p > 0 else 0.0
+    if p > 1 - level:  # also where the exact test is less sure than the score
+        low, high = min(low, 0.0), max(high, 0.0)
+    return Difference(gap, low, high, p)
+
+
+def _exact(first: Group, second: Group) -> float:
+    """P-value of Fisher's exact test if a group is expected to have less than one yes or no, else 0."""
+    yes = [round(group.n * group.mean) for group in (first, second)]
+    no = [first.n - yes[0], second.n - yes[1]]
+    if min(first.n, second.n) * min(sum(yes), sum(no)) >= LEAST_EXPECTED * (first.n + second.n):
+        return 0.0
+    from scipy.stats import fisher_exact
+
+    return float(fisher_exact([yes, no]).pvalue)
+
+
+@cache
+def tail_of_each(level: float, groups: int) -> float:
+    """Probability left on either side of the interval of a pair, if those of all pairs hold together."""
+    if groups == 2:
+        return (1 - level) / 2
+    from scipy.special import ndtr
+    from scipy.stats import studentized_range
+
+    return float(ndtr(-studentized_range.isf(1 - level, groups, np.inf) / math.sqrt(2)))
+
+
+def _score(first: Group, second: Group, gap: float) -> float:
+    """Z of the observed difference if the true one is gap, with the most likely rates for it."""
+    n, yes = first.n + second.n, first.n * first.mean + second.n * second.mean
+    a = ((second.n + 2 * first.n) * gap - n - yes) / (3 * n)
+    b = ((first.n * gap - n - 2 * first.n * first.mean) * gap + yes) / (3 * n)
+    c = first.n * first.mean * gap * (1 - gap) / n
+    q = a**3 - 1.5 * a * b + c / 2
+    root = math.copysign(math.sqrt(max(a * a - b, 0.0)), q)
+    angle = (math.pi + math.acos(min(max(q / root**3, -1.0), 1.0))) / 3 if root else 0.0
+    rate = min(max(2 * root * math.cos(angle) - a, 0.0, -gap), 1.0, 1.0 - gap)
+    variance = rate * (1 - rate) / first.n + (rate + gap) * (1 - rate - gap) / second.n
+    distance = second.mean - first.mean - gap
+    if variance <= 0:
+        return math.copysign(math.inf, distance) if distance else 0.0
+    return distance / math.sqrt(variance * n / (n - 1))
+
+
+def _score_ends(first: Group, second: Group, z: float) -> tuple[float, float]:
+    """The differences whose score is z and -z."""
+    from scipy.optimize import brentq
+
+    def end(bound: float, target: float) -> float:
+        """Between the observed difference and the least or largest possible one."""
+
+        def excess(gap: float) -> float:
+            return float(np.clip(_score(first, second, gap), -1e9, 1e9)) - target
+
+        return gap if excess(bound) * excess(gap) >= 0 else float(brentq(excess, bound, gap, xtol=1e-14))
+
+    gap = second.mean - first.mean
+    return end(-1.0, z), end(1.0, -z)
+
+
+def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
+    """Chance that each group has the highest mean, and the mean that is lost on average by choosing it: (K,) each.
+
+    Every mean is as likely as any other beforehand: afterwards a rate follows a Beta distribution, and the mean of
+    amounts Student's. Both numbers are integrals over it, within 1e-3 of the spread. NaN where amounts have fewer than
+    three values.
+    """
+    from scipy.special import betainc, betaincinv, ndtr, stdtr, stdtrit
+
+    if any(group.sd is not None and (group.n < 3 or math.isnan(group.sd)) for group in groups):
+        unknown = np.full(len(groups), np.nan)
+        return unknown, unknown
+    at = ndtr(np.linspace(-7, 7, min(401, max(25, 4000 // len(groups)))))
+    least = 1e-12 * max(abs(group.mean) for group in groups) or 1e-300
+
+    def error(group: Group) -> float:
+        return max(group.spread / math.sqrt(group.n), least)
+
+    def counts(group: Group) -> tuple[float, float]:
+        return 1 + group.n * group.mean, 1 + group.n * (1 - group.mean)
+
+    x = np.concatenate(
+        [
+            betaincinv(*counts(group), at) if group.sd is None else group.mean + error(group) * stdtrit(group.n - 1, at)
+            for group in groups
+        ]
+    )
+    x.sort()
+    below = np.array(
+        [
+            betainc(*counts(group), x) if group.sd is None else stdtr(group.n - 1, (x - group.mean) / error(group))
+            for group in groups
+        ]
+    )
+    all_below = below.prod(axis=0)
+    others = np.divide(all_below, below, out=np.zeros_like(below), where=below > 0)
+    chance = (np.diff(below) * (others[:, 1:] + others[:, :-1]) / 2).sum(axis=1)
+    lost = np.trapezoid(below - all_below, x, axis=1)
+    return chance / chance.sum(), lost
+
+
+def split_p(visitors: Sequence[int], shares: Sequence[float]) -> float:
+    """P-value of the chi-squared test that visitors were split in these shares, which need not sum to 1."""
+    from scipy.special import chdtrc
+
+    seen, planned = np.asarray(visitors, dtype=np.float64), np.asarray(shares, dtype=np.float64)
+    expected = planned * seen.sum() / planned.sum()
+    return float(chdtrc(len(seen) - 1, ((seen - expected) ** 2 / expected).sum()))

@@ -1,0 +1,169 @@
+"""Tests of equal means: paired and independent t tests, and how many replications would do."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray, IntArray
+
+__all__ = [
+    "TestResult",
+    "cochran",
+    "gaps",
+    "independent_test",
+    "paired_p_values",
+    "paired_test",
+    "replications_needed",
+    "shared",
+    "t_tests",
+]
+
+MOST_REPLICATIONS = 10**12  # more than this is called infinite
+ROUNDING = 1e-11  # relative difference of two sums of the same numbers in another order
+
+
+@dataclass(frozen=True)
+class TestResult:
+    """A comparison of two means.
+
+    Attributes:
+        difference, low, high: Second mean minus first, with its interval.
+        effect_size: The difference in standard deviations: of the paired differences (Cohen's d_z), or pooled.
+        p: Two-sided p-value of equal means.
+        sd: Standard deviation of a paired difference; of one side against the other, pooled as sqrt(s1^2 + s2^2).
+        replications: Pairs; the smaller sample if there are none.
+        enough: So many pairs make up for the skewness of the differences: see `cochran`. 0 where there are no pairs.
+    """
+
+    __test__ = False  # not a class of tests
+
+    difference: float
+    low: float
+    high: float
+    effect_size: float
+    p: float
+    sd: float
+    replications: int
+    enough: float = 0.0
+
+
+def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
+    """Second minus first; 0 where they differ by no more than the rounding of their sums."""
+    gap = second - first
+    gap[np.abs(gap) <= ROUNDING * np.maximum(np.abs(first), np.abs(second))] = 0.0
+    return gap
+
+
+def shared(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
+    """Where the numbers that two increasing arrays have in common stand in each, as an index."""
+    if np.array_equal(first, second):  # the usual case, without sorting or copying
+        return slice(None), slice(None)
+    _, in_first, in_second = np.intersect1d(first, second, assume_unique=True, return_indices=True)
+    return in_first, in_second
+
+
+def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
+    """Paired t test of two agents on the same replications, (R,) each.
+
+    Fewer than two replications, and values that are not finite, give NaN.
+    """
+    n = len(first)
+    if not (np.isfinite(first).all() and np.isfinite(second).all()):
+        return _unknown(math.nan, n)
+    gap = gaps(first, second)
+    if n < 2:
+        return _unknown(float(gap.mean()) if n else math.nan, n)
+    difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
+    sd = float(gap.std(ddof=1)) if low < high else 0.0
+    effect = difference / sd if sd else math.copysign(math.inf, difference) if difference else 0.0
+    return TestResult(difference, low, high, effect, p, sd, n, cochran(gap) if sd else 0.0)
+
+
+def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
+    """The p-values of `paired_test` for one agent, (R,), and each of others, (m, R); together they take less time."""
+    if len(first) < 2 or not len(others):
+        return np.full(len(others), np.nan)
+    p: FloatArray = t_tests(gaps(first, others).T, 0.05)[3]
+    return np.where(np.isfinite(others).all(axis=1) & np.isfinite(first).all(), p, np.nan)
+
+
+def cochran(values: FloatArray) -> float:
+    """``25 * skewness ** 2``: from so many values on, a t test at 5 % errs in at most about 6 %.
+
+    A rule of thumb of Cochran (Sampling Techniques, 1977), quoted from memory. A few values that are far from all
+    others make a distribution skewed, such as those of an agent that rarely finds the best arm.
+    """
+    spread = values - values.mean()
+    squares = spread**2  # spread**3 would take many times as long
+    return float(25.0 * (squares * spread).mean() ** 2 / squares.mean() ** 3)
+
+
+def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
+    """T tests of mean 0 for the columns of differences (R, m) with R >= 2: mean, its 1 - alpha interval, p, each (m,).
+
+    Differences that are all equal leave nothing to estimate a spread from: where they are 0 the p-value is 1, else it
+    is that of the sign test, 2^(1 - R). Differences with a NaN among them give NaN throughout.
+    """
+    from scipy.special import stdtr, stdtrit  # what scipy.stats.ttest_1samp calls, without its 5 ms a test
+
+    n, mean = len(differences), differences.mean(axis=0)
+    sd = differences.std(axis=0, ddof=1, mean=mean[None])
+    spread = sd > 1e-9 * np.abs(differences).max(axis=0)
+    error = np.where(spread, sd, 1.0) / math.sqrt(n)
+    half = stdtrit(n - 1, 1 - alpha / 2) * error
+    p = 2 * stdtr(n - 1, -np.abs(mean / error))
+    if not spread.all():
+        half[~spread] = 0.0
+        p[~spread] = np.where(mean == 0, 1.0, 2.0 ** (1 - n))[~spread]
+        p[np.isnan(mean)] = np.nan
+    return mean, mean - half, mean + half, p
+
+
+def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
+    """Welch's t test of two agents whose replications share nothing, such as runs with different seeds.
+
+    Where neither varies, the p-value is that of the permutation test. Values that are not finite give NaN.
+    """
+    from scipy import stats
+
+    n = min(len(first), len(second))
+    if not (np.isfinite(first).all() and np.isfinite(second).all()):
+        return _unknown(math.nan, n)
+    difference = float(second.mean() - first.mean()) if n else math.nan
+    if n < 2:
+        return _unknown(difference, n)
+    spread = math.sqrt(float(first.var(ddof=1) + second.var(ddof=1)))
+    if spread <= 1e-9 * max(np.abs(first).max(), np.abs(second).max()):  # rounding, as in `t_tests`
+        effect = math.copysign(math.inf, difference) if difference else 0.0
+        p = min(1.0, 2 / math.comb(len(first) + len(second), len(first))) if difference else 1.0
+        return TestResult(difference, difference, difference, effect, p, 0.0, n)
+    welch = stats.ttest_ind(second, first, equal_var=False)
+    low, high = welch.confidence_interval(level)
+    effect = difference / (spread / math.sqrt(2))
+    return TestResult(difference, float(low), float(high), effect, float(welch.pvalue), spread, n)
+
+
+def _unknown(difference: float, n: int) -> TestResult:
+    """Too few replications, or not all finite, for anything but a difference."""
+    nan = math.nan
+    return TestResult(difference, nan, nan, nan, nan, nan, n)
+
+
+def replications_needed(effect_size: float, alpha: float, power: float) -> float:
+    """Pairs with which a two-sided t test at level alpha separates with this power; inf for no effect.
+
+    Normal quantiles with Guenther's (1981) correction for Student's t, ``((z_a + z_b) / d)^2 + z_a^2 / 2``. For an
+    infinite effect, where all differences are equal, the sign test of `t_tests` decides.
+    """
+    from scipy.special import ndtri
+
+    if math.isnan(effect_size) or effect_size == 0:
+        return math.inf
+    if math.isinf(effect_size):
+        return float(max(2, math.ceil(1 - math.log2(alpha))))
+    z_a, z_b = -float(ndtri(alpha / 2)), float(ndtri(power))
+    needed = math.ceil(((z_a + z_b) / effect_size) ** 2 + z_a**2 / 2)
+    return float(max(2, needed)) if needed <= MOST_REPLICATIONS else math.inf

@@ -1,0 +1,81 @@
+"""Before an A/B test: what each of the `methods` would cost on a page, and how reliable it would be."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from typing import Any
+
+from ..._text.numbers import rate_text
+from ..._text.tables import Parts, TextTable
+from ..._text.wording import count
+from .methods import compare_methods, days_needed
+from .traffic import Plan
+
+__all__ = ["forecast_of", "forecast_parts"]
+
+
+def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
+    """Play every method, on the plan and on variants that do not differ: what ``bandits abtest --json`` prints."""
+    equal = plan.without_difference()
+    now, alpha = plan.rates[0], plan.alpha / (len(plan.rates) - 1)
+    other = max(plan.rates) if max(plan.rates) > now else min(plan.rates)
+    return {
+        "rates": list(plan.rates),
+        "visitors": plan.visitors,
+        "days": plan.days,
+        "replications": replications,
+        "days_for_power_80": days_needed(plan, now, other, alpha),
+        "power_80_between": [now, other],
+        "methods": list(map(asdict, compare_methods(plan, replications, seed))) if plan != equal else [],
+        "no_difference": list(map(asdict, compare_methods(equal, replications, seed))),
+    }
+
+
+def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
+    """What each method costs, the same if there is no difference, and what it comes down to."""
+    rates, days, methods = forecast["rates"], count(forecast["days"], "day"), forecast["methods"]
+    traffic = f"{forecast['visitors']:,} visitors a day for {days}"
+    if methods:
+        yield _costs(f"{', '.join(map(rate_text, rates))} convert; {traffic}", methods, days)
+    title = f"If there is no difference: all convert {rate_text(rates[0])}; {traffic}"
+    yield _false_alarms(title, forecast["no_difference"])
+    if methods:
+        by_name = {row["method"]: row for row in methods}
+        test, bandit = by_name["A/B test"], by_name["Thompson sampling"]
+        saved = test["lost"] - bandit["lost"]
+        yield (
+            f"Thompson sampling {'saves' if saved >= 0 else 'loses'} {count(round(abs(saved)), 'conversion')} compared "
+            f"with an A/B test. It ships the best variant in {100 * bandit['right']:.0f} % of the cases (A/B test: "
+            f"{100 * test['right']:.0f} %), and its power is {100 * bandit['found']:.0f} % (A/B test: "
+            f"{100 * test['found']:.0f} %)."
+        )
+    if forecast["days_for_power_80"]:
+        first, second = map(rate_text, forecast["power_80_between"])
+        needed = count(forecast["days_for_power_80"], "day")
+        yield f"An A/B test finds the difference between {first} and {second} with 80 % power in {needed}."
+    error = 98 / math.sqrt(forecast["replications"])
+    yield f"From {forecast['replications']:,} simulated tests. Percentages are within {error:.2g} points (95 % level)."
+
+
+def _costs(title: str, rows: Sequence[Mapping[str, Any]], days: str) -> TextTable:
+    columns = {
+        "method": [row["method"] for row in rows],
+        "lost\nconversions": [f"{row['lost']:,.0f} ± {math.ceil(row['lost_error']):,}" for row in rows],
+        f"lost in the\nnext {days}": [f"{row['lost_later']:,.0f}" for row in rows],
+        "ships\nthe best": [f"{100 * row['right']:.0f} %" for row in rows],
+        "days\nneeded": [f"{row['days']:.0f}" for row in rows],
+        "\npower": [f"{100 * row['found']:.0f} %" for row in rows],
+    }
+    return TextTable.of(title, columns)
+
+
+def _false_alarms(title: str, rows: Sequence[Mapping[str, Any]]) -> TextTable:
+    columns = {
+        "method": [row["method"] for row in rows],
+        "false alarms\n(type I error)": [f"{100 * row['found']:.1f} %" for row in rows],
+        "days\nneeded": [f"{row['days']:.0f}" for row in rows],
+        "largest share of\nthe last day's visitors": [f"{100 * row['share']:.0f} %" for row in rows],
+    }
+    return TextTable.of(title, columns)

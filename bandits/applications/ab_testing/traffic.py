@@ -1,0 +1,163 @@
+"""Days of traffic on several variants of a page, as one batch of visitors a day.
+
+Within a day nothing is learnt, so the visitors of each variant are a multinomial number and its conversions a binomial
+one. That is exact, and ten thousand replications take a few array operations for each day.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.binomials import binomials, chance_best
+from ...numerics.streams import Streams
+from .z_test import check_alpha, z_scores
+
+__all__ = ["History", "Plan", "Split", "equal_split", "play", "thompson", "top_two"]
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What is known about a page.
+
+    Args:
+        rates: Conversion rate of each variant; the first is the page as it is now.
+        visitors: Visitors a day.
+        days: Days of the test.
+        late: Days that a conversion takes on average, after the visit. 0: the same day.
+        weekend: Conversions on Saturdays and Sundays, as a share of those on other days. Day 1 is a Monday.
+        alpha: Chance of a false alarm that the tests accept.
+
+    Raises:
+        BadParameter: A value is out of range.
+    """
+
+    rates: tuple[float, ...]
+    visitors: int
+    days: int
+    late: float = 0.0
+    weekend: float = 1.0
+    alpha: float = 0.05
+
+    def __post_init__(self) -> None:
+        if len(self.rates) < 2:
+            raise BadParameter(f"there must be at least 2 conversion rates, got {len(self.rates)}")
+        for rate in self.rates:
+            if not 0 < rate < 1:
+                raise BadParameter(f"a conversion rate lies between 0 % and 100 %, got {100 * rate:g} %")
+        if self.visitors < 1 or self.days < 1:
+            raise BadParameter(f"there must be visitors and days, got {self.visitors} a day for {self.days} days")
+        if self.visitors > 10_000_000 or self.days > 1000:
+            raise BadParameter(
+                f"at most 10 million visitors a day for 1000 days are possible, got {self.visitors:,} for {self.days:,}"
+            )
+        if not 0 <= self.late < np.inf:
+            raise BadParameter(f"conversions are late by 0 days or more, got {self.late:g}")
+        check_alpha(self.alpha)
+        if 10 < self.weekend < np.inf:
+            raise BadParameter(
+                f"weekend = {self.weekend:g} says that weekends convert {self.weekend:g} times as well as other days, "
+                f"at most 10 times are possible; for {self.weekend:g} %, write {self.weekend / 100:g}"
+            )
+        if not (0 <= self.weekend < np.inf and max(self.season()) * max(self.rates) <= 1):
+            raise BadParameter(f"with weekend = {self.weekend:g}, some days would convert less than 0 % or over 100 %")
+
+    def season(self) -> FloatArray:
+        """Factor of the conversion rates on each day: shape (days,). Its mean over a week is 1."""
+        week = np.array([1.0] * 5 + [self.weekend] * 2)
+        factors: FloatArray = np.resize(week / week.mean(), self.days)
+        return factors
+
+    def share_known(self, days: int) -> float:
+        """Share of the conversions of so many days that is known after the last of them."""
+        on_its_way = self.late / (1 + self.late)  # of those that were not known the night before
+        return 1 - on_its_way * (1 - on_its_way**days) / ((1 - on_its_way) * days)
+
+    def without_difference(self) -> Plan:
+        """The same page if all variants convert like the first."""
+        return replace(self, rates=self.rates[:1] * len(self.rates))
+
+
+@dataclass(frozen=True)
+class History:
+    """What happened in each replication, night by night: all have the shape (days, B).
+
+    Attributes:
+        z: Largest ``|z|`` of any variant against the first.
+        leader: Variant that would be shipped if the test ended that night.
+        lost: Conversions lost so far, beside the best variant for everyone.
+        share: Largest share of that day's visitors that one variant had.
+    """
+
+    z: FloatArray
+    leader: IntArray
+    lost: FloatArray
+    share: FloatArray
+
+
+Split = Callable[[IntArray, IntArray], tuple[FloatArray, IntArray]]
+"""From conversions and visitors (K, B): each variant's share of tomorrow's visitors (K, B), and the leader (B,)."""
+
+
+def equal_split(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
+    """Every variant gets the same share."""
+    rates = conversions / np.maximum(visitors, 1)
+    return np.full(rates.shape, 1 / len(rates)), rates.argmax(axis=0)
+
+
+def thompson(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
+    """Thompson sampling (1933): a variant's share is the probability that it is the best."""
+    chance = chance_best(1 + conversions, 1 + visitors - conversions)
+    return chance, chance.argmax(axis=0) * conversions.any(axis=0)  # without a conversion, the page stays as it is
+
+
+def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
+    """Top-two Thompson sampling (Russo, 2020): half of the time, draw again until another variant is the best."""
+    chance, leader = thompson(conversions, visitors)
+    others = (1 - np.eye(len(chance))) @ chance  # 1 - chance, without its rounding: it may be 1e-30
+    odds = chance / np.maximum(others, 1e-300)
+    share = 0.5 * chance + 0.5 * chance * (odds.sum(axis=0) - odds)
+    lanes, means = np.arange(leader.size), (1 + conversions) / (2 + visitors)
+    means[leader, lanes] = 0
+    share[means.argmax(axis=0), lanes] += 1 - share.sum(axis=0)  # where no other has any chance, the next best
+    return share, leader
+
+
+def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
+    """Send the visitors of each day to the variants, and let ``split`` learn every night.
+
+    Conversions that are late arrive each night with the same probability, so that they take ``plan.late`` days on
+    average. Until then a visitor counts as one who did not convert, as in most dashboards.
+    """
+    streams, rates = Streams(seed, replications), np.array(plan.rates)[:, None]
+    shape = (len(rates), replications)
+    seen, known, on_its_way = (np.zeros(shape, dtype=np.int64) for _ in range(3))
+    lost, share, history = np.zeros(replications), split(known, seen)[0], []
+    for day, factor in enumerate(plan.season(), start=1):
+        today = _spread(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
+        seen += today
+        on_its_way += binomials(streams.reward.uniforms(day, len(rates)), today, factor * rates)
+        arrived = on_its_way
+        if plan.late:
+            arrived = binomials(streams.delay.uniforms(day, len(rates)), on_its_way, 1 / (1 + plan.late))
+        known, on_its_way = known + arrived, on_its_way - arrived
+        lost = lost + (factor * (rates.max() - rates) * today).sum(axis=0)
+        share, leader = split(known, seen)
+        z = np.abs(z_scores(known, seen)).max(axis=0)
+        history.append((z, leader, lost, today.max(axis=0) / plan.visitors))
+    return History(*(np.array(column) for column in zip(*history, strict=True)))
+
+
+def _spread(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
+    """A multinomial number: visitors of each variant, shape (K, B)."""
+    today = np.zeros(share.shape, dtype=np.int64)
+    left, rest = np.full(share.shape[1], visitors), np.ones(share.shape[1])
+    for k, uniform in enumerate(uniforms):
+        today[k] = binomials(uniform[None], left, np.minimum(share[k] / np.maximum(rest, 1e-300), 1.0))[0]
+        left, rest = left - today[k], rest - share[k]
+    today[-1] = left
+    return today

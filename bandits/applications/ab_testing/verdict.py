@@ -1,0 +1,274 @@
+"""The verdict on an A/B test: its numbers, and how it reads in words."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import asdict, dataclass, replace
+from typing import Any
+
+from ..._text.numbers import for_json, rounded_up
+from ..._text.tables import Parts, TextTable
+from ..._text.wording import MOST_NAMED, count, listed, some
+from ...analysis.statistics.groups import split_p
+
+__all__ = ["Variant", "Verdict", "p_text"]
+
+LEAST_P = 0.001  # below this p-value, visitors were not split as planned
+MOST_TIMES = 20  # as many visitors again as there were: nobody waits so long
+
+
+@dataclass(frozen=True)
+class Variant:
+    """How a variant did.
+
+    Attributes:
+        name: As in the table.
+        visitors: How many saw it.
+        mean: Share of them who converted, or what a visitor brought on average.
+        low, high: Interval for the mean.
+        lead: By how much the leader is ahead of it; 0 for the leader.
+        lead_low, lead_high: Interval for that. All leads hold together.
+        p: P-value of no difference from the leader, corrected for all pairs of variants; None for the leader.
+        chance: Probability that it is the best.
+        risk: Mean that is lost on average if everybody sees it, because another may be better.
+    """
+
+    name: str
+    visitors: int
+    mean: float
+    low: float
+    high: float
+    lead: float
+    lead_low: float
+    lead_high: float
+    p: float | None
+    chance: float
+    risk: float
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """What `abtest` returns. ``print`` it for the verdict in words.
+
+    Attributes:
+        winner: The variant that is better than every other one; None if that is not decided.
+        leader: The variant with the highest mean.
+        variants: All, in the order of the table.
+        unit: What visitors brought, such as "revenue"; None if they converted or not.
+        alpha: Accepted probability that a winner is named though variants are equal.
+        days: How long the test has run; None if that is not known.
+        more_visitors: How many more visitors it takes to decide, with a power of 80 %, if the leader is as far ahead as
+            it looks. None if it is decided, or if nobody is ahead.
+        more_days: The same in days, at this traffic.
+        split: Planned shares of the visitors.
+        split_p: P-value of the visitors seen, if that was the split.
+        doubt: Why totals of the variants cannot be compared, such as a split that changed during the test, or None.
+        remarks: What was assumed about the table, a sentence each.
+    """
+
+    winner: str | None
+    leader: str
+    variants: tuple[Variant, ...]
+    unit: str | None
+    alpha: float
+    days: int | None
+    more_visitors: int | None
+    more_days: int | None
+    split: tuple[float, ...]
+    split_p: float
+    doubt: str | None
+    remarks: tuple[str, ...]
+
+    @property
+    def split_as_planned(self) -> bool:
+        """Whether the numbers of visitors fit the planned split; if not, something is wrong with the test."""
+        return self.split_p >= LEAST_P
+
+    def __str__(self) -> str:
+        return "\n".join(_in_words(self))
+
+    def as_dict(self) -> dict[str, Any]:
+        """All fields as plain values; None for what is not known."""
+        fields: dict[str, Any] = for_json(asdict(self))
+        return fields | {"split_as_planned": self.split_as_planned}
+
+    def parts(self) -> Parts:
+        """The verdict in words, the numbers behind it, and how the table was read."""
+        return [*_in_words(self), _table(self), *(f"{line[0].upper()}{line[1:]}." for line in self.remarks)]
+
+
+def _table(verdict: Verdict) -> TextTable:
+    mean = "converted" if verdict.unit is None else f"{verdict.unit}\nper visitor"
+    level = f"{100 * (1 - verdict.alpha):g} % interval"
+    ahead = f"{verdict.leader} ahead by{', in points' if verdict.unit is None else ''}\n({level})"
+    rows = verdict.variants
+    columns = {
+        "variant": [row.name for row in rows],
+        "visitors": [f"{row.visitors:,}" for row in rows],
+        mean: [_mean_text(verdict, row) for row in rows],
+        level: [_range_text(verdict, row) for row in rows],
+        ahead: ["" if row.p is None else _lead_text(verdict, row) for row in rows],
+        "p": ["" if row.p is None else p_text(row.p).removeprefix("p = ").removeprefix("p ") for row in rows],
+        "chance to\nbe the best": [_chance_text(row.chance) for row in rows],
+        "risk per\n1,000 visitors": [_risk_text(row) for row in rows],
+    }
+    visitors = count(sum(variant.visitors for variant in verdict.variants), "visitor")
+    return TextTable.of(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", columns)
+
+
+def _in_words(verdict: Verdict) -> list[str]:
+    """Who won and how sure that is, what it brings or risks, and how long it takes to decide: a line each."""
+    lines = [] if verdict.split_as_planned else [_split_line(verdict)]
+    lines += [f"{verdict.doubt}."] if verdict.doubt else []
+    best, *others = sorted(verdict.variants, key=lambda variant: (variant.name != verdict.leader, -variant.mean))
+    if any(variant.p is not None and math.isnan(variant.p) for variant in others):
+        return [
+            *lines,
+            f"{best.name} leads: {_means(verdict, [best, *others])}.",
+            "Totals do not show whether that is chance. Bring a row for each visitor, or a column with the sum of the "
+            "squared amounts (--columns squares=NAME).",
+        ]
+    if best.mean == min(variant.mean for variant in others):
+        return [*lines, f"{_names([best, *others])} did equally well: {_means(verdict, [replace(best, name='each')])}."]
+    rivals = [variant for variant in others if variant.p is not None and variant.p > verdict.alpha]
+    beaten = [variant for variant in others if variant not in rivals]
+    weakest = max((variant.p or 0.0 for variant in beaten), default=1.0)
+    if not rivals:
+        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({p_text(weakest)}).")
+        return [*lines, _gain_line(verdict, best, others[0])]
+    least = min(variant.p or 0.0 for variant in rivals)
+    more = " or more" * (len(rivals) > 1 and least < 0.99)
+    tied = [best, *rivals]
+    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({p_text(least)}{more}).")
+    if beaten:
+        lines.append(f"{best.name} is better than {_names(beaten)} ({p_text(weakest)}).")
+    lines.append(
+        f"{best.name} is the best with a probability of {_chance_text(best.chance)}. Showing it to everybody risks "
+        f"{_risk_text(best)} {verdict.unit or 'conversions'} per 1,000 visitors."
+    )
+    return [*lines, *_patience(verdict, rivals[0])]
+
+
+def _names(variants: list[Variant]) -> str:
+    """Names in a sentence, the first few of many."""
+    return some([variant.name for variant in variants], "and", "others")
+
+
+def _means(verdict: Verdict, variants: list[Variant]) -> str:
+    """What visitors did with each."""
+    means = [f"{_mean_text(verdict, variant)} with {variant.name}" for variant in variants[:MOST_NAMED]]
+    if verdict.unit is None:
+        means[0] = means[0].replace(" with", " of the visitors converted with", 1)
+    else:
+        means[0] = f"{verdict.unit} per visitor is {means[0]}"
+    return ", ".join(means)
+
+
+def _gain_line(verdict: Verdict, best: Variant, second: Variant) -> str:
+    """What the winner brings beside the next best."""
+    low, high = (
+        _rounded(1000 * end, 1000 * (second.lead_high - second.lead_low)) for end in (second.lead_low, second.lead_high)
+    )
+    return (
+        f"Showing {best.name} to everybody brings {low} to {high} more {verdict.unit or 'conversions'} per 1,000 "
+        f"visitors than {second.name} ({100 * (1 - verdict.alpha):g} % interval). It is the best with a probability of "
+        f"{_chance_text(best.chance)}."
+    )
+
+
+def _patience(verdict: Verdict, rival: Variant) -> list[str]:
+    """How much longer the test takes."""
+    if verdict.more_visitors is None:
+        return []
+    visitors, days = f"{rounded_up(verdict.more_visitors):,} more visitors", verdict.more_days
+    if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
+        return [
+            f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MOST_TIMES} times as "
+            "many visitors to see which is better. Then choose the one that you like."
+        ]
+    time = f"{visitors} will show it (--days, the days so far, says how long that takes)"
+    if days is not None:
+        time = f"{rounded_up(days):,} more days at this traffic will show it ({visitors})"
+    return [f"If {verdict.leader} is as far ahead as it looks, about {time}. Look again then, not every day."]
+
+
+def _split_line(verdict: Verdict) -> str:
+    """The warning that visitors were not split as planned."""
+    seen = listed([f"{variant.visitors:,} with {variant.name}" for variant in verdict.variants], "and")
+    visitors = [variant.visitors for variant in verdict.variants]
+    usual = [_usual_share(n / sum(visitors)) for n in visitors]
+    check = "find out why before you trust the result: perhaps a redirect fails, or some visits are not counted"
+    if sum(usual) == 100 and split_p(visitors, usual) > 0.01:
+        shares = ":".join(map(str, usual))
+        return (
+            f"Visitors were not split equally: {seen}. If that was planned, add --split {shares} (in Python split=); "
+            f"if not, {check}."
+        )
+    planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
+    return f"Visitors were not split {planned}: {seen} ({p_text(verdict.split_p)}). First {check}."
+
+
+def _usual_share(share: float) -> int:
+    """The nearest percentage that people plan: whole near the ends, else a multiple of 5."""
+    percent = 100 * share
+    return round(percent) if min(percent, 100 - percent) < 7.5 else 5 * round(percent / 5)
+
+
+def _mean_text(verdict: Verdict, variant: Variant) -> str:
+    """The mean of a variant: a percentage, or an amount."""
+    return _scaled(verdict, variant.mean, _width(verdict)) + " %" * (verdict.unit is None)
+
+
+def _range_text(verdict: Verdict, variant: Variant) -> str:
+    """The interval for the mean."""
+    if math.isnan(variant.low):
+        return "?"
+    low, high = (_scaled(verdict, value, _width(verdict)) for value in (variant.low, variant.high))
+    return f"{low} to {high}" + " %" * (verdict.unit is None)
+
+
+def _lead_text(verdict: Verdict, variant: Variant) -> str:
+    """How far the leader is ahead of a variant, with the interval."""
+    lead, low, high = (
+        _scaled(verdict, value, variant.lead_high - variant.lead_low)
+        for value in (variant.lead, variant.lead_low, variant.lead_high)
+    )
+    return lead if math.isnan(variant.lead_low) else f"{lead} ({low} to {high})"
+
+
+def _width(verdict: Verdict) -> float:
+    """Width of the widest interval for a mean, so that all means have the same decimals."""
+    return max(variant.high - variant.low for variant in verdict.variants)
+
+
+def _scaled(verdict: Verdict, value: float, width: float) -> str:
+    """A percentage, or an amount."""
+    scale = 100 if verdict.unit is None else 1
+    return _rounded(scale * value, scale * width)
+
+
+def _rounded(value: float, width: float) -> str:
+    """A number to two digits of half the width of its interval."""
+    if not 0 < width < math.inf:
+        return f"{value:,.4g}"
+    return f"{value:z,.{max(0, 1 - math.floor(math.log10(width / 2)))}f}"
+
+
+def _risk_text(variant: Variant) -> str:
+    """What a variant loses on average for each 1,000 visitors."""
+    if math.isnan(variant.risk):
+        return "?"
+    risk = 1000 * variant.risk
+    return "under 0.1" if risk < 0.1 else f"{risk:,.{int(risk < 10)}f}"
+
+
+def _chance_text(chance: float) -> str:
+    """A probability in percent."""
+    if chance > 0.999 or chance < 0.001:
+        return "over 99.9 %" if chance > 0.5 else "under 0.1 %"
+    return f"{100 * chance:.{0 if 0.01 <= chance <= 0.99 else 1}f} %"
+
+
+def p_text(p: float) -> str:
+    """A p-value without powers of ten."""
+    return "p < 0.0001" if p < 0.0001 else f"p = {p:.2g}"

@@ -1,0 +1,101 @@
+"""The z test of two conversion rates, and how to look at it more than once.
+
+A test that is read every day until it is significant is wrong far more often than it says. Two remedies are here, both
+as the value that ``|z|`` must reach on each day:
+
+    group_sequential   a few looks, O'Brien and Fleming [1]:  c / sqrt(share of the visitors seen), where c is such that
+                       a Brownian motion stays within [-c, c] at all looks with probability 1 - alpha
+    always_valid       a look every day, without an end: Robbins' mixture of normal distributions [2, 3]
+
+References:
+    [1] O'Brien and Fleming, "A multiple testing procedure for clinical trials", Biometrics 35 (1979).
+    [2] Robbins, "Statistical methods related to the law of the iterated logarithm", Ann. Math. Statist. 41 (1970).
+    [3] Johari, Koomen, Pekelis and Walsh, "Always valid inference", Operations Research 70 (2022).
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+from scipy.special import ndtri
+
+from ...errors import BadParameter
+from ...numerics.arrays import FloatArray, IntArray
+
+__all__ = ["always_valid", "check_alpha", "group_sequential", "times_as_many", "visitors_needed", "z_scores"]
+
+POWER = 0.8  # with which a test of the length that we name finds a difference
+
+
+def check_alpha(alpha: float) -> None:
+    """Refuse what cannot be meant as the chance of a false alarm, such as 95 %."""
+    if not 0 < alpha <= 0.5:
+        raise BadParameter(f"alpha is the chance of a false alarm, such as 5 %, at most 50 %; got {100 * alpha:g} %")
+
+
+def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
+    """Z of each other variant against the first, with pooled variance: shape (K - 1, B); 0 where nothing is known."""
+    pooled = (conversions[1:] + conversions[0]) / np.maximum(visitors[1:] + visitors[0], 1)
+    rates = conversions / np.maximum(visitors, 1)
+    spread = np.sqrt(pooled * (1 - pooled) * (1 / np.maximum(visitors[1:], 1) + 1 / np.maximum(visitors[0], 1)))
+    defined = (visitors[1:] > 0) & (visitors[0] > 0) & (spread > 0)
+    z: FloatArray = np.where(defined, (rates[1:] - rates[0]) / np.where(defined, spread, 1.0), 0.0)
+    return z
+
+
+def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
+    """Visitors of each variant for a power of 80 %; infinite if the rates are equal."""
+    if first == second:
+        return math.inf
+    mean = (first + second) / 2
+    bar = -ndtri(alpha / 2) * math.sqrt(2 * mean * (1 - mean))
+    spread = ndtri(POWER) * math.sqrt(first * (1 - first) + second * (1 - second))
+    return float(((bar + spread) / (first - second)) ** 2)
+
+
+def times_as_many(gap: float, error: float, tail: float) -> float:
+    """How many times as many visitors find a difference with a power of 80 %; infinite if there is none.
+
+    It must be ``z_tail + z_power`` standard errors, which shrink with the square root of the visitors.
+    """
+    return float((ndtri(POWER) - ndtri(tail)) * error / gap) ** 2 if gap > 0 else math.inf
+
+
+def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
+    """What ``|z|`` must reach at each look, if false alarms at any look have probability alpha.
+
+    Args:
+        looks: Share of the visitors seen at each look, increasing to 1.
+        alpha: Chance of a false alarm.
+    """
+    from scipy.optimize import brentq
+
+    rule = np.polynomial.legendre.leggauss(200)
+    c = brentq(lambda c: _stays(c, looks, *rule) - (1 - alpha), 0.1, 10.0, xtol=1e-7)
+    limits = np.round(c / np.sqrt(looks), 5)  # so that every machine decides alike
+    return np.asarray(limits, dtype=np.float64)
+
+
+def _stays(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
+    """Probability that a Brownian motion lies within [-c, c] at all of these times."""
+    from scipy.stats import norm  # takes a second to import, and only plans need it
+
+    positions, weights = c * nodes, c * weights
+    density = norm.pdf(positions, scale=math.sqrt(looks[0]))
+    for wait in np.diff(looks):
+        density = norm.pdf(positions[:, None] - positions, scale=math.sqrt(wait)) @ (weights * density)
+    return float(weights @ density)
+
+
+def always_valid(seen: FloatArray, alpha: float = 0.05) -> FloatArray:
+    """What ``|z|`` must reach so that a false alarm ever happens with probability alpha at most.
+
+    Args:
+        seen: Visitors so far, as a share of those for whom the test is made sharpest.
+        alpha: Chance of a false alarm.
+    """
+    evidence = 2 * math.log(1 / alpha)
+    u = seen * (evidence + math.log(1 + evidence))  # variance of the mixture over that of the estimate
+    limits = np.sqrt((1 + 1 / u) * (np.log1p(u) + evidence))
+    return np.asarray(np.round(limits, 5), dtype=np.float64)

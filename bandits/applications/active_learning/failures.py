@@ -1,0 +1,183 @@
+"""Which errors of a classifier are alike, and which of its guesses to check next.
+
+A group counts if it is larger than those that errors form by chance: see `most_by_chance`.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+import numpy as np
+
+from ..._text.tables import Parts, TextTable
+from ..._text.wording import count, listed, shortened
+from ...errors import BadParameter
+from ...io.tables.files import read_table
+from ...numerics.streams import Streams
+from ...protocol import IntArray, Problem
+from ...simulation.specs import agent
+from .guesses import Guesses, read_guesses
+from .patterns import groups_of, links_between, most_by_chance, typical
+
+__all__ = ["FailureResult", "Kind", "failures"]
+
+NEIGHBOURS = 10
+
+
+@dataclass(frozen=True)
+class Kind:
+    """A kind of input that goes wrong.
+
+    Attributes:
+        errors: How many errors are of this kind.
+        checked: How many checked answers lie there.
+        mistake: The most frequent mistake, such as "9 instead of 3"; None if the table does not say.
+        rows: Typical rows of the table, which count from 1.
+        text: What the first of them says; None if the table has no texts.
+    """
+
+    errors: int
+    checked: int
+    mistake: str | None
+    rows: tuple[int, ...]
+    text: str | None
+
+
+@dataclass(frozen=True)
+class FailureResult:
+    """What `failures` returns. ``print`` it for the words.
+
+    Attributes:
+        answers: Rows of the table.
+        checked: How many of them were checked.
+        errors: How many of these are wrong.
+        kinds: Errors that are alike, the largest group first.
+        next: Rows to check next, the most promising first.
+        note: What was assumed while the table was read; None if nothing was.
+    """
+
+    answers: int
+    checked: int
+    errors: int
+    kinds: tuple[Kind, ...]
+    next: tuple[int, ...]
+    note: str | None = None
+
+    @property
+    def title(self) -> str:
+        """How many are wrong, and how many of these are of a kind."""
+        if not self.checked:
+            return "Nothing is checked yet."
+        begin = f"{count(self.errors, 'error')} in {count(self.checked, 'checked answer')}"
+        if not self.kinds:
+            return f"{begin}. No group of them is larger than by chance."
+        alike, kinds = sum(kind.errors for kind in self.kinds), len(self.kinds)
+        share = "All" if alike == self.errors else f"{alike:,}"
+        return f"{begin}. {share} of them are of {'one kind' if kinds == 1 else f'{kinds} kinds'}:"
+
+    @property
+    def remarks(self) -> list[str]:
+        """What stands below the table."""
+        lines = [f"Check next: rows {listed([str(row) for row in self.next], 'and')}."] if self.next else []
+        return lines if self.note is None else [*lines, self.note]
+
+    def parts(self) -> Parts:
+        """The title, a table of the kinds, and the remarks."""
+        kinds = self.kinds
+        columns = {
+            "errors": [f"{kind.errors:,}" for kind in kinds],
+            "of checked\nanswers there": [f"{kind.checked:,}" for kind in kinds],
+            "typical rows": [", ".join(map(str, kind.rows)) for kind in kinds],
+            "mostly": [shortened(kind.mistake or "", 60) for kind in kinds],
+            "such as": [shortened(kind.text or "", 60) for kind in kinds],
+        }
+        table = TextTable.of("", {head: cells for head, cells in columns.items() if any(cells)}, right=(0, 1))
+        return [self.title, *([table] if kinds else []), *self.remarks]
+
+    def as_json(self) -> dict[str, Any]:
+        """All of it as plain data."""
+        return asdict(self)
+
+    def __str__(self) -> str:
+        return "\n".join(map(str, self.parts()))
+
+
+def failures(
+    data: Any,
+    *,
+    label: str | None = None,
+    guess: str | None = None,
+    right: str | None = None,
+    features: Sequence[str] | None = None,
+    next: int = 25,
+    decimal: str | None = None,
+) -> FailureResult:
+    """Say which kind of input a classifier gets wrong, and which answers to check next.
+
+    Args:
+        data: A table with a row for each answer: a file, or a data frame.
+        label: Column with the right answer; empty where nobody has checked.
+        guess: Column with the answer of the classifier.
+        right: Instead of both, a column that is 1 where the classifier is right, 0 where it is wrong, or empty.
+        features: Columns with the embedding of the input: numbers, or a column of lists. Default: all such columns.
+        next: How many rows to name that should be checked next.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+
+    Raises:
+        BadParameter: The table cannot be read, or lacks something.
+    """
+    if next < 0:
+        raise BadParameter(f"next must be at least 0, got {next}")
+    guesses = read_guesses(read_table(data, decimal=decimal), label, guess, right, features)
+    checked = np.flatnonzero(guesses.checked)
+    return FailureResult(
+        answers=len(guesses.wrong),
+        checked=checked.size,
+        errors=int(np.nansum(guesses.wrong)),
+        kinds=tuple(_kinds(guesses, checked)),
+        next=tuple((_to_check(guesses, min(next, len(guesses.wrong) - checked.size)) + 1).tolist()),
+        note=guesses.note,
+    )
+
+
+def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
+    """Groups of errors that are larger than by chance."""
+    wrong, features = guesses.wrong[checked] == 1.0, guesses.features[checked]
+    if wrong.sum() < 2:
+        return []
+    links = links_between(features, NEIGHBOURS)
+    least, kinds = most_by_chance(links, wrong), []
+    for group in groups_of(links, wrong):
+        if len(group) <= least:
+            break
+        nearby = np.unique(np.concatenate([group, links[group].indices]))
+        mistakes = Counter(guesses.mistakes[k] for k in checked[group]) if guesses.mistakes else Counter[str]()
+        shown = checked[typical(features, group)]
+        kinds.append(
+            Kind(
+                errors=len(group),
+                checked=len(nearby),
+                mistake=mistakes.most_common(1)[0][0] if mistakes else None,
+                rows=tuple((shown + 1).tolist()),
+                text=None if guesses.texts is None else guesses.texts[shown[0]],
+            )
+        )
+    return kinds
+
+
+def _to_check(guesses: Guesses, n: int) -> IntArray:
+    """Rows next to known errors, and others at random."""
+    n_rows = len(guesses.wrong)
+    away = np.repeat(guesses.checked[:, None], 2, axis=1)
+    checked = np.flatnonzero(guesses.checked)
+    problem = Problem(n_arms=n_rows, reward_range=(0.0, 1.0), arm_values=guesses.features, absent=lambda t: away)
+    player = agent("ask_neighbours").build(problem, Streams(0, 2))
+    player.learn_each(1, checked, guesses.wrong[checked], np.zeros(checked.size, dtype=np.int64))
+    rows = np.zeros(n, dtype=np.int64)
+    for i in range(n):
+        rows[i] = player.act(checked.size + i + 1)[0]
+        away[rows[i]] = True
+    return rows

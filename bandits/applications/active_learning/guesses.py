@@ -1,0 +1,86 @@
+"""A table with the guesses of a classifier, some of which were checked."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import BadParameter
+from ...io.tables.columns import is_lists, is_words
+from ...io.tables.table import Table, as_text
+from ...protocol import FloatArray, IntArray
+
+__all__ = ["Guesses", "read_guesses"]
+
+
+@dataclass(frozen=True, eq=False)
+class Guesses:
+    """A row for each input.
+
+    Attributes:
+        features: Embedding of the input, (K, n).
+        wrong: 1 for an error, 0 for a right guess, NaN for one that nobody has checked, (K,).
+        mistakes: What was guessed, and what is right, such as "9 instead of 3", (K,); None if the table has neither.
+        guesses: The class that was guessed, as a number, int64 (K,); None if the table has none.
+        texts: What describes each input to people, (K,); None if there is no such column.
+        note: What was assumed while the table was read; None if nothing was.
+    """
+
+    features: FloatArray
+    wrong: FloatArray
+    mistakes: Sequence[str] | None = None
+    texts: Sequence[str] | None = None
+    guesses: IntArray | None = None
+    note: str | None = None
+
+    @property
+    def checked(self) -> NDArray[np.bool_]:
+        """Which guesses somebody has checked, (K,)."""
+        return ~np.isnan(self.wrong)
+
+
+def read_guesses(
+    table: Table, label: str | None, guess: str | None, right: str | None, features: Sequence[str] | None
+) -> Guesses:
+    """The guesses in a table; the names of its columns are as in `bandits.failures`.
+
+    Raises:
+        BadParameter: One line that says what is wrong with the table.
+    """
+    mistakes = guesses = None
+    if right is not None and label is None and guess is None:
+        wrong = 1.0 - table.numbers(right, "answers", empty=np.nan)
+        if not np.isin(wrong[~np.isnan(wrong)], (0.0, 1.0)).all():
+            raise BadParameter(f"{table.name}: column '{right}' must hold 1 for right and 0 for wrong")
+    elif right is None and label is not None and guess is not None:
+        true, guessed = _cells(table, label), _cells(table, guess)
+        if None in guessed:
+            row = guessed.index(None) + 1
+            raise BadParameter(f"{table.name}: column '{guess}', row {row} is empty, expected a guess")
+        guesses = np.unique([as_text(cell) for cell in guessed], return_inverse=True)[1].astype(np.int64)
+        wrong = np.array([np.nan if a is None else float(a != b) for a, b in zip(true, guessed, strict=True)])
+        mistakes = [f"{as_text(b)} instead of {as_text(a)}" for a, b in zip(true, guessed, strict=True)]
+        if (wrong == 1.0).any() and not (wrong == 0.0).any():
+            raise BadParameter(f"{table.name}: no guess is right; do '{label}' and '{guess}' write answers in one way?")
+    else:
+        raise BadParameter(
+            f"say which columns of {table.name} have the right answer and the guess (label and guess), or which one is "
+            "1 where the guess is right (right)"
+        )
+    others = table.others(label, guess, right)
+    words = [name for name in others if is_words(table.column(name)) and not is_lists(table.column(name))]
+    texts = [as_text(cell) for cell in _cells(table, words[0])] if words else None
+    names = [name for name in others if name not in words] if features is None else features
+    return Guesses(table.features(names), wrong, mistakes, texts, guesses, table.note)
+
+
+def _cells(table: Table, name: str) -> list[Any]:
+    """A column, with None for an empty cell."""
+    if table.is_empty(name):
+        return [None] * len(table)
+    column = table.as_written(name)
+    return [cell if filled else None for cell, filled in zip(column.tolist(), column.notna(), strict=True)]

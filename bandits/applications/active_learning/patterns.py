@@ -1,0 +1,66 @@
+"""Errors that are alike: they lie next to each other.
+
+Two items are linked if each is among the nearest of the other. Linked errors are a group, as in Nguyen and Nguyen,
+"Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...numerics.neighbours import nearest
+from ...protocol import FloatArray, IntArray
+
+__all__ = ["groups_of", "links_between", "most_by_chance", "typical"]
+
+SHUFFLES = 200
+
+
+def links_between(features: FloatArray, neighbours: int) -> Any:
+    """Which items are linked, as a sparse matrix (K, K).
+
+    Args:
+        features: A row for each item, (K, n).
+        neighbours: How many count as the nearest.
+    """
+    from scipy.sparse import csr_array
+
+    near = nearest(features, neighbours)
+    n, each = near.shape
+    ones = np.ones(near.size, dtype=np.int8)
+    one_way = csr_array((ones, (np.repeat(np.arange(n), each), near.ravel())), shape=(n, n))
+    return one_way.minimum(one_way.T).tocsr()
+
+
+def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
+    """Items of each group of errors, the largest group first.
+
+    Args:
+        links: What `links_between` returns.
+        wrong: Which items are errors, (K,).
+    """
+    from scipy.sparse.csgraph import connected_components
+
+    errors = np.flatnonzero(wrong)
+    if not errors.size:
+        return []
+    _, group = connected_components(links[errors][:, errors], directed=False)
+    return [errors[group == label] for label in np.argsort(-np.bincount(group), kind="stable")]
+
+
+def most_by_chance(links: Any, wrong: NDArray[np.bool_]) -> int:
+    """Size that the largest group has in 19 of 20 cases at most, if as many errors lie anywhere."""
+    draw = np.random.default_rng(0)
+    sizes = [len(groups_of(links, draw.permutation(wrong))[0]) for _ in range(SHUFFLES)]
+    return int(np.quantile(sizes, 0.95, method="higher"))
+
+
+def typical(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
+    """Those items of a group that are closest to its middle."""
+    points = features[group]
+    away = ((points - points.mean(axis=0)) ** 2).sum(axis=1)
+    items: IntArray = group[np.argsort(away, kind="stable")[:most]]
+    return items

@@ -1,0 +1,152 @@
+"""Which rows of a table to measure, so that a polynomial predicts all others.
+
+Rows are drawn as in `bandits.numerics.leverage`, always the same ones for the same table. Leaving out each known label
+in turn tells how far a prediction is off.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import comb
+from typing import Any
+
+import numpy as np
+
+from ..._text.numbers import count_text
+from ..._text.wording import count as counted
+from ..._text.wording import listed
+from ...errors import BadParameter
+from ...io.tables.columns import is_words
+from ...io.tables.files import read_table
+from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
+from ...numerics.streams import Streams
+from ...protocol import FloatArray
+
+__all__ = ["Prediction", "predict"]
+
+SPARE = 1.5  # labels for each term of the polynomial
+HIGHEST = 10  # degree that is chosen by default
+
+
+@dataclass(frozen=True, eq=False)
+class Prediction:
+    """What `predict` returns. ``print`` it for the words.
+
+    Attributes:
+        known: How many rows are measured.
+        next: Rows to measure next, which count from 1.
+        degree: Total degree of the polynomial.
+        terms: Number of its terms.
+        predicted: Its value in each row, (K,); None while there are too few labels.
+        error: How far a prediction is off, typically; None without any.
+        spread: How much the labels differ; None without any.
+        frame: The table, with a column ``predicted`` if there are predictions.
+        note: What was assumed while the table was read; None if nothing was.
+    """
+
+    known: int
+    next: tuple[int, ...]
+    degree: int
+    terms: int
+    predicted: FloatArray | None
+    error: float | None
+    spread: float | None
+    frame: Any
+    note: str | None = None
+
+    @property
+    def lines(self) -> list[str]:
+        """The result in words."""
+        model = f"a polynomial of degree {self.degree} ({counted(self.terms, 'term')})"
+        lines = [f"{counted(self.known, 'row')} of {len(self.frame):,} {'is' if self.known == 1 else 'are'} measured."]
+        if self.error is not None and self.spread is not None:
+            lines.append(
+                f"Typically, {model} is off by {count_text(self.error)}. Labels differ by {count_text(self.spread)}."
+            )
+        elif not self.next:
+            lines.append(f"That is too few for {model}: choose a larger count.")
+        if self.next:
+            lines.append(f"Measure next: rows {listed([str(row) for row in self.next], 'and')}.")
+        return lines if self.note is None else [*lines, self.note]
+
+    def __str__(self) -> str:
+        return "\n".join(self.lines)
+
+    def as_json(self) -> dict[str, Any]:
+        """All but the table as plain data."""
+        named = ("known", "next", "degree", "terms", "error", "spread", "note")
+        values = None if self.predicted is None else self.predicted.tolist()
+        return {name: getattr(self, name) for name in named} | {"predicted": values}
+
+
+def predict(
+    data: Any,
+    *,
+    label: str | None = None,
+    count: int = 50,
+    degree: int | None = None,
+    features: Sequence[str] | None = None,
+    decimal: str | None = None,
+) -> Prediction:
+    """Say which rows of a table to measure, so that a model predicts all others; and predict them.
+
+    Args:
+        data: A table with a row for each setting: a file, or a data frame.
+        label: Column with what was measured; empty in other rows. None: nothing is measured yet.
+        count: How many rows you can measure in all.
+        degree: Total degree of the polynomial. Default: as high as ``count`` allows.
+        features: Columns with the numbers of a setting. Default: all other columns of numbers.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+
+    Raises:
+        BadParameter: The table cannot be read or lacks something, or the count is too small.
+    """
+    table = read_table(data, decimal=decimal)
+    labels = np.full(len(table), np.nan) if label is None else table.numbers(label, "labels", empty=np.nan)
+    measured = ~np.isnan(labels)
+    names = [name for name in table.others(label) if not is_words(table.column(name))] if features is None else features
+    points = table.features(names)
+    degree = _highest(points.shape[1], count) if degree is None else degree
+    if degree < 1 or comb(points.shape[1] + degree, degree) > count:
+        least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
+        raise BadParameter(
+            f"count is {count}, too few for {points.shape[1]} columns: measure {least} rows, or name features"
+        )
+    terms = polynomials(points, degree)
+    chance = chances(leverages(terms), min(count, len(points)))
+    luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
+    chosen = pivotal(chance, tree_order(points), luck)
+    predicted, off = _fitted(terms, chance, measured, labels[measured])
+    frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
+    return Prediction(
+        known=int(measured.sum()),
+        next=tuple(sorted((chosen[~measured[chosen]] + 1).tolist())),
+        degree=degree,
+        terms=terms.shape[1],
+        predicted=predicted,
+        error=off,
+        spread=None if off is None else float(labels[measured].std()),
+        frame=frame,
+        note=table.note,
+    )
+
+
+def _highest(numbers: int, count: int) -> int:
+    """The highest degree for which there are labels to spare; 0 if there is none."""
+    fitting = (degree for degree in range(HIGHEST, 0, -1) if SPARE * comb(numbers + degree, degree) <= count)
+    return next(fitting, 0)
+
+
+def _fitted(terms: FloatArray, chance: FloatArray, measured: Any, labels: FloatArray) -> tuple[FloatArray | None, Any]:
+    """Predictions for all rows, and how far they are typically off; None for both with too few labels."""
+    if labels.size <= terms.shape[1]:
+        return None, None
+    weight = 1 / chance[measured]
+    basis, triangle = np.linalg.qr(terms[measured] * np.sqrt(weight)[:, None])
+    if np.abs(np.diag(triangle)).min() < 1e-9 * np.abs(np.diag(triangle)).max():
+        return None, None  # these rows cannot tell the terms apart
+    fit = np.linalg.solve(triangle, basis.T @ (np.sqrt(weight) * labels))
+    predicted = terms @ fit
+    left_out = (labels - predicted[measured]) / np.maximum(1 - (basis**2).sum(axis=1), 1e-12)
+    return predicted, float(np.sqrt((weight * left_out**2).sum() / weight.sum()))

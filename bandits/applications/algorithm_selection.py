@@ -1,0 +1,152 @@
+"""Which algorithm suits my problem? Play many random problems of its kind, and say which algorithm loses least.
+
+Each replication draws the rates of its arms anew. So intervals cover problems as well as luck.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from .._text.numbers import rate_text
+from .._text.tables import Parts, TextTable
+from .._text.wording import listed
+from ..analysis.results.log import Log
+from ..errors import BadParameter
+from ..simulation.experiment import Experiment
+from ..simulation.specs import Spec, agent, environment
+
+__all__ = ["Situation", "ranking_parts", "verdict"]
+
+ALGORITHMS = (  # as they come, and epsilon-greedy, which has no usual value, with two
+    agent("thompson_beta"),
+    agent("bayes_ucb"),
+    agent("kl_ucb"),
+    agent("imed"),
+    agent("moss"),
+    agent("ucb_tuned"),
+    agent("ucb1"),
+    agent("tsallis_inf"),
+    agent("epsilon_greedy", epsilon=0.1),
+    agent("epsilon_greedy", epsilon=0.01),
+    agent("uniform"),
+)
+
+_PLANNED = 200  # visitors that bayes_optimal can plan for
+
+
+@dataclass(frozen=True)
+class Situation:
+    """What somebody knows of a problem before it begins.
+
+    Attributes:
+        arms: Number of arms.
+        rates: The lowest and the highest click rate: between them, all are equally likely.
+        visitors: Rounds.
+        late: Mean number of visitors between a visit and its click.
+        batch_every: Clicks are counted after so many visitors only.
+    """
+
+    arms: int
+    rates: Sequence[float]
+    visitors: int
+    late: float = 0.0
+    batch_every: int = 1
+
+    def __post_init__(self) -> None:
+        if len(self.rates) != 2 or not self.rates[0] < self.rates[1]:
+            rates = ", ".join(map(rate_text, self.rates))
+            raise BadParameter(f"--rates: expected the lowest and the highest rate, such as 1%,5%, got {rates}")
+
+    @property
+    def algorithms(self) -> list[Spec]:
+        """What is tried by default."""
+        plays_best = self.arms == 2 and self.visitors <= _PLANNED and not self.late and self.batch_every == 1
+        return [*([agent("bayes_optimal")] if plays_best else []), *ALGORITHMS]
+
+    def experiment(self, agents: Sequence[Spec] | None, replications: int, seed: int) -> Experiment:
+        """These agents, or else `algorithms`, on so many random problems."""
+        agents = agents or self.algorithms
+        if stops := [spec.label for spec in agents if spec.gives_answers]:
+            raise BadParameter(
+                f"--agents: {stops[0]} stops as soon as it knows the best arm, and serves no visitors then"
+            )
+        delay = {"delay": f"exponential:{self.late:g}"} if self.late else {}
+        batches = {"batch_every": self.batch_every} if self.batch_every > 1 else {}
+        prior = "uniform:{:g},{:g}".format(*self.rates)
+        return Experiment(
+            name="choose",
+            environments=[environment("bernoulli", prior=prior, n_arms=self.arms, **delay, **batches)],
+            agents=agents,
+            horizon=self.visitors,
+            replications=replications,
+            seed=seed,
+            summary="Which algorithm suits this kind of problem?",
+        )
+
+    def ranking(self, log: Log) -> dict[str, Any]:
+        """How the algorithms did in the log of `experiment`: what ``bandits choose --json`` prints."""
+        return {
+            "arms": self.arms,
+            "rates": list(self.rates),
+            "visitors": self.visitors,
+            "problems": log.cells[0].replications,
+            "algorithms": _losses(log),
+            "pairs": [pair.as_row() for pair in log.comparisons()] if len(log.cells) > 1 else [],
+        }
+
+
+def _losses(log: Log) -> list[dict[str, Any]]:
+    """What each algorithm loses per 1,000 visitors, the best first."""
+    rows = []
+    for facts, (_, summary) in zip(log.cells, log.summary().iterrows(), strict=True):
+        unit = 1000 / facts.horizon
+        lost, got = (log.values(facts, column, facts.horizon)[1] for column in ("regret", "reward"))
+        rows.append(
+            {
+                "algorithm": facts.agent,
+                "lost": unit * summary["regret"],
+                "low": unit * summary["low"],
+                "high": unit * summary["high"],
+                "worst": unit * float(np.quantile(lost, 0.95)),
+                "reached": float(got.mean() / (got + lost).mean()),
+            }
+        )
+    return sorted(rows, key=lambda row: row["lost"])
+
+
+def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
+    """A table of `Situation.ranking`, and in words which algorithm to take."""
+    rows = ranking["algorithms"]
+    columns = {
+        "algorithm": [row["algorithm"] for row in rows],
+        "clicks lost per\n1,000 visitors": [f"{row['lost']:.2f}" for row in rows],
+        "\n95 % interval": [f"{row['low']:.2f} to {row['high']:.2f}" for row in rows],
+        "in 1 of 20\nproblems": [f"above {row['worst']:.1f}" for row in rows],
+        "of what the best\narm would get": [f"{100 * row['reached']:.0f} %" for row in rows],
+    }
+    low, high = map(rate_text, ranking["rates"])
+    title = f"{ranking['arms']} arms, clicked by {low} to {high} of {ranking['visitors']:,} visitors"
+    source = f"From {ranking['problems']:,} random problems of this kind, the same for all."
+    return [TextTable.of(title, columns), verdict(ranking), source]
+
+
+def verdict(ranking: Mapping[str, Any]) -> str:
+    """Which algorithm loses least, and which may be as good."""
+    best, *others = (row["algorithm"] for row in ranking["algorithms"])
+    if not others:
+        return f"{best} loses {ranking['algorithms'][0]['lost']:.2f} clicks per 1,000 visitors."
+    worse = {pair["other"] for pair in ranking["pairs"] if pair["separated"] and pair["agent"] == best}
+    close = [name for name in others if name not in worse]
+    beaten = any(pair["other"] == "uniform" and pair["separated"] for pair in ranking["pairs"])
+    if "uniform" in (best, *close) and not beaten:
+        return (
+            "No algorithm is clearly better than showing arms at random: there are too few visitors for so many arms, "
+            "the rates are too close, or more --replications would show it."
+        )
+    if close:
+        return f"{best} loses least here, but {listed(close, 'and')} may be as good."
+    return f"{best} loses least here."

@@ -1,0 +1,150 @@
+"""Which arm would be best if everybody saw it? A log shows that before any policy is played."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ..._text.wording import listed, some
+from ...analysis.statistics.groups import Group, difference, interval
+from ..ab_testing.verdict import p_text
+from ..ab_testing.z_test import times_as_many
+from .phrases import Unit, longer
+
+__all__ = ["ArmComparison", "called", "compare_arms"]
+
+Row = Mapping[str, Any]
+
+LEVEL = 0.95  # of the intervals, and of calling an arm better
+
+
+@dataclass(frozen=True)
+class ArmComparison:
+    """How the arms did.
+
+    Attributes:
+        rows: One for each arm, the best first: ``arm``, ``visitors`` who saw it, what it brings ``per_1000`` visitors
+            with its interval from ``low`` to ``high``, and ``p``: of no difference to the best arm, corrected for the
+            number of arms, None for the best.
+        decided: Whether the best arm is better than every other.
+        beats_some: Whether it is better than at least one. Else it may look best by chance.
+        words: The conclusion, in a few sentences.
+        page: Where a page shows several arms, the row of the best ones together. All the above then says of each of
+            them what it says of the best arm.
+    """
+
+    rows: tuple[dict[str, Any], ...]
+    decided: bool
+    beats_some: bool
+    words: str
+    page: dict[str, Any] | None = None
+
+    @property
+    def best(self) -> dict[str, Any]:
+        """The row of the best arm, or of the best ones together."""
+        return self.page or self.rows[0]
+
+
+def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
+    """Compare the arms of a log, of which `Logged.about` or `LoggedPages.about` says this."""
+    arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
+    groups, n_best = [_group(arm) for arm in arms], len(about["by_place"]) if "by_place" in about else 1
+    rows = []
+    for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
+        low, high = interval(group, LEVEL)
+        p = [difference(group, best, LEVEL, groups=len(groups)).p for best in groups[:n_best] if k >= n_best]
+        rows.append(
+            {
+                "arm": called(arm["arm"], about["action"]),
+                "visitors": arm["visitors"],
+                "per_1000": 1000 * group.mean,
+                "low": 1000 * low,
+                "high": 1000 * high,
+                "p": None if any(map(math.isnan, p)) else max(p, default=None),
+            }
+        )
+    worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
+    decided, page = len(worse) == len(rows) - n_best, _together(rows[:n_best]) if "by_place" in about else None
+    unit, shown = Unit(about["clicks"] is not None), 1000 * about["mean"]
+    if page is not None:
+        words = f"{_best_page(page, rows[n_best:], worse, unit, shown, n_best)} {_best_place(about, unit)}"
+    elif decided:
+        words = _winner(rows, unit, shown)
+    else:
+        words = _open(rows, worse, unit)
+        if len(rows) == 2:
+            error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
+            words += longer(times_as_many(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
+    return ArmComparison(tuple(rows), decided, bool(worse), words, page)
+
+
+def called(arm: str, column: str) -> str:
+    """Numbers say more with the name of their column: "ad 3"."""
+    return f"{column} {arm}" if arm.replace(".", "", 1).isdigit() else arm
+
+
+def _group(entry: Row) -> Group:
+    return Group(entry["counts_as"], entry["mean"], entry["sd"])
+
+
+def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
+    best, second = (unit.text(row["per_1000"]) for row in rows[:2])
+    p = p_text(max(row["p"] for row in rows[1:]))
+    advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
+    if len(rows) == 2:
+        return advice + f"{rows[1]['arm']}: {best} against {second}, {p}."
+    return advice + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
+
+
+def _open(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
+    """The conclusion where some arms may be as good as the best."""
+    best, others = rows[0], [row["arm"] for row in rows[1:] if row not in worse]
+    looks = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
+    if best["per_1000"] == rows[-1]["per_1000"]:
+        return f"All arms did equally well: {unit.text(best['per_1000'])} {unit.name}."
+    if not worse:
+        return f"The log does not show which arm is best for everybody. {looks}."
+    beaten = some([row["arm"] for row in worse], "and")
+    return f"{looks}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
+
+
+def _together(rows: Sequence[Row]) -> dict[str, Any]:
+    """What these arms bring together if they stand in a random order, as a row like theirs."""
+    total = sum(row["per_1000"] for row in rows)
+    half = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
+    return {
+        "arm": listed([row["arm"] for row in rows], "and"),
+        "visitors": sum(row["visitors"] for row in rows),
+        "per_1000": total,
+        "low": max(total - half, 0.0) if min(row["low"] for row in rows) >= 0 else total - half,
+        "high": total + half,
+        "p": None,
+    }
+
+
+def _best_page(page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, shown: float, n: int) -> str:
+    """Which n arms to show together, and which of the ``others`` are ``worse`` than each of them."""
+    together = f"{unit.text(page['per_1000'])} {unit.name}"
+    if len(worse) < len(others):
+        beaten = f" Each is better than {some([row['arm'] for row in worse], 'and')}." if worse else ""
+        looks = f"{page['arm']} look best, with {together} together."
+        return f"The log does not show which {n} arms are best for everybody. {looks}{beaten}"
+    words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(shown)}."
+    if others:
+        p = p_text(max(row["p"] for row in others))
+        words += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
+    return words
+
+
+def _best_place(about: Mapping[str, Any], unit: Unit) -> str:
+    """Whether the place matters."""
+    places = sorted(about["by_place"], key=lambda place: -place["mean"])
+    best, last = _group(places[0]), _group(places[-1])
+    p = difference(last, best, LEVEL, groups=len(places)).p
+    if not p < 1 - LEVEL:
+        return "It does not show that the place matters."
+    rates = [unit.text(1000 * group.mean) for group in (best, last)]
+    where = f"Put the best one where {about['position']} is {places[0]['arm']}"
+    return f"{where}: an arm gets {rates[0]} there, and {rates[1]} where it is {places[-1]['arm']}; {p_text(p)}."

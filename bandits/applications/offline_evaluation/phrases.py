@@ -1,0 +1,44 @@
+"""Pieces of the sentences about a log of clicks: figures in their unit, and how long a log it would take."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ..._text.numbers import count_text, number
+
+__all__ = ["Unit", "longer"]
+
+MOST_TIMES = 100  # as long as the log is: nobody has a longer one
+
+
+@dataclass(frozen=True)
+class Unit:
+    """What policies and arms are measured in: ``clicks`` of 1,000 visitors, or else money and the like of one."""
+
+    clicks: bool
+
+    @property
+    def head(self) -> str:
+        """The head of a column of figures, in two lines."""
+        return "clicks per\n1,000 visitors" if self.clicks else "reward\nper visitor"
+
+    @property
+    def name(self) -> str:
+        """The unit as it stands behind a figure."""
+        return "per 1,000 visitors" if self.clicks else "per visitor"
+
+    def cell(self, per_1000: float) -> str:
+        """A number for a table."""
+        return f"{per_1000:.1f}" if self.clicks else number(per_1000 / 1000)
+
+    def text(self, per_1000: float) -> str:
+        """A number for a sentence."""
+        return f"{per_1000:.1f}".removesuffix(".0") if self.clicks else count_text(per_1000 / 1000)
+
+
+def longer(factor: float, name: str) -> str:
+    """How much longer a log must be to show that something is as good as it looks; nothing if nobody has such a log."""
+    if not 0 < factor <= MOST_TIMES:
+        return ""
+    times = f"{factor:.1f}" if factor < 3 else f"{float(f'{factor:.1g}'):,.0f}"
+    return f" If {name} is as good as it looks, a log {times} times as long would show it."

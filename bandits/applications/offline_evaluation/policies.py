@@ -1,0 +1,104 @@
+"""How policies did in the replays of a log, and whether any of them beats what the site could do without learning.
+
+The replay decides. The simulator stands beside it, with a check after Dudik, Langford and Li (2011): the rates
+that it was fitted with, held out, must predict the clicks of the visitors and arms that the replay chose.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from scipy.special import ndtri
+
+from ..._text.wording import listed
+from ...analysis.results.log import Log
+from ..ab_testing.z_test import times_as_many
+from .phrases import Unit, longer
+
+__all__ = ["REPLAY", "SIMULATOR", "conclusions", "doubts", "rate_policies"]
+
+REPLAY, SIMULATOR = "replay", "simulator"  # titles of the environments
+
+
+def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Clicks per 1,000 visitors of each policy, the best first."""
+    summary = log.summary(column="reward").set_index(["environment", "agent"])
+    rows = []
+    for facts in log.select(None, [REPLAY]).cells:
+        unit, replay = 1000 / facts.horizon, summary.loc[(REPLAY, facts.agent)]
+        row = {
+            "policy": facts.agent,
+            "per_1000": unit * replay["reward"],
+            "low": max(0.0, unit * replay["low"]) if about["clicks"] is not None else unit * replay["low"],
+            "high": unit * replay["high"] if replay["reward"] else 3 * unit * about["largest"],  # rule of three
+            "chance": _chance(replay),
+            "simulator": None,
+            "missed": None,
+        }
+        if (SIMULATOR, facts.agent) in summary.index:
+            clicks, fitted = (log.values(facts, name, facts.horizon)[1].mean() for name in ("reward", "fitted"))
+            missed = unit * float(clicks - fitted)  # clicks beyond those that held-out rates predict for these rounds
+            row |= {"simulator": unit * summary.loc[(SIMULATOR, facts.agent)]["reward"], "missed": missed}
+            half = unit * (replay["high"] - replay["low"]) / 2
+            row["rates_are_off"] = bool(abs(missed) > half > 0)
+            apart = abs(row["simulator"] - row["per_1000"])
+            row["simulator_is_off"] = row["rates_are_off"] or bool(apart > 2 * half > 0)
+        rows.append(row)
+    return sorted(rows, key=lambda row: -row["per_1000"])
+
+
+def _chance(replay: Mapping[str, Any]) -> float:
+    """The share of an interval's variance that more replays would take away."""
+    width = (replay["high"] - replay["low"]) / 3.92
+    return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2)) if width > 0 else 0.0
+
+
+def conclusions(
+    policies: Sequence[Mapping[str, Any]], pairs: Sequence[Mapping[str, Any]], against: Mapping[str, Any], unit: Unit
+) -> list[str]:
+    """Whether the best policy that learns beats what the site could do without, and which other policies.
+
+    Args:
+        policies: Rows of `rate_policies`.
+        pairs: Which of them are ``separated``.
+        against: What to beat: a row like theirs.
+        unit: What the figures are measured in.
+    """
+    best, others = policies[0], policies[1:]
+    name, gain = best["policy"], best["per_1000"] - against["per_1000"]
+    error = math.hypot((best["high"] - best["per_1000"]) / 1.96, (against["high"] - against["low"]) / 3.92)
+    tail = 0.025 / len(policies)  # the best of several looks better than it is
+    if wins := gain > -ndtri(tail) * error:
+        figures = f"{unit.text(best['per_1000'])} {unit.name} instead of {unit.text(against['per_1000'])}"
+        lines = [f"{name} would have done better than {against['policy']}: {figures}."]
+    else:
+        lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
+        lines[0] += longer(times_as_many(gain, error, tail), name)
+    worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
+    if others:
+        beaten = [row["policy"] for row in others if row["policy"] in worse]
+        open_ = [row["policy"] for row in others if row["policy"] not in worse]
+        sentences = [f"{'It' if wins else name} is better than {listed(beaten, 'and')}."] if beaten else []
+        sentences += [f"The log cannot tell whether {name} is better than {listed(open_, 'or')}."] if open_ else []
+        lines.append(" ".join(sentences))
+    return lines
+
+
+def doubts(policies: Sequence[Mapping[str, Any]], unit: Unit) -> list[str]:
+    """Where replay and simulator contradict each other."""
+    lines = []
+    off = [row for row in policies if row.get("simulator_is_off")]
+    if any(not row["rates_are_off"] for row in off):
+        lines.append(
+            "(!) Replay and simulator contradict each other. Perhaps a feature was only known after the click, such as "
+            "the time on a page: name those known before with --features."
+        )
+    if off := [row for row in off if row["rates_are_off"]]:
+        most = max(off, key=lambda row: abs(row["missed"]))
+        lines.append(
+            f"(!) The simulator does not fit: with {most['policy']} visitors clicked {unit.text(abs(most['missed']))} "
+            f"times {'more' if most['missed'] > 0 else 'less'} per 1,000 than its rates say. Believe the replay."
+        )
+    return lines

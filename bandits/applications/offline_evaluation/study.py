@@ -1,0 +1,185 @@
+"""Ask a log of clicks: how did each arm do, and which policy would have done better still?"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from functools import cached_property
+from typing import Any
+
+from ...analysis.results.log import Log
+from ...errors import BadParameter
+from ...io.tables.logs import frame_of_feedback
+from ...numerics.streams import Streams
+from ...runs.in_process import play_here
+from ...simulation.experiment import Experiment
+from ...simulation.specs import Spec, agent, environment
+from .arms import compare_arms
+from .policies import REPLAY, SIMULATOR, rate_policies
+from .result import LEAST_ROUNDS, ClickResult
+
+__all__ = ["ClickStudy", "clicks"]
+
+# Two settings of each policy that learns from features: one alone could make the better policy look worse.
+FOR_VISITORS = (
+    agent("linucb_disjoint", alpha=0.3),
+    agent("linucb_disjoint", alpha=1.0),
+    agent("epsilon_greedy_linear", epsilon=0.05),
+    agent("epsilon_greedy_linear", epsilon=0.2),
+    agent("thompson_beta"),
+    agent("uniform"),
+)
+FOR_ARMS = (agent("thompson_beta"), agent("kl_ucb"), agent("epsilon_greedy", epsilon=0.1), agent("uniform"))
+FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
+MOST_VISITORS = 1000  # that policies serve unless asked for more
+
+
+def _for_sales(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
+    """Policies for rewards that are no clicks: they explore as much as rewards vary, whatever the currency.
+
+    Args:
+        sd: Standard deviation of a reward.
+        knows_visitors: Whether the log describes visitors.
+    """
+    sd = float(f"{sd:.3g}") or 1.0
+    one_for_all = (agent("thompson_gaussian", scale=sd), agent("uniform"))
+    if not knows_visitors:
+        return (agent("epsilon_greedy", epsilon=0.1), *one_for_all)
+    optimists = (agent("linucb_disjoint", alpha=alpha) for alpha in (float(f"{0.3 * sd:.3g}"), sd))
+    return (*optimists, *FOR_VISITORS[2:4], *one_for_all)
+
+
+def clicks(
+    data: Any,
+    *,
+    action: str = "action",
+    reward: str = "reward",
+    propensity: str | None = None,
+    position: str | None = None,
+    features: Sequence[str] | None = None,
+    agents: Sequence[Spec] | None = None,
+    visitors: int | None = None,
+    replications: int = 20,
+    seed: int = 0,
+    decimal: str | None = None,
+) -> ClickResult:
+    """Ask a log of clicks how each arm did, and which policy would have done better still.
+
+    ``print(clicks("visits.csv", action="page", reward="bought", propensity="equal"))`` gives the answer in words.
+
+    Args:
+        data: A table with a row for each visitor: a data frame or a file; a log of Vowpal Wabbit or Yahoo; what ``obp``
+            calls ``bandit_feedback``; or "news_like", which is synthetic.
+        action: Column with the arm that the visitor was shown.
+        reward: Column with what it brought, such as 1 for a click and 0 for none.
+        propensity: Column with the probability with which it was shown. If arms were drawn at random: "equal" if all
+            were equally likely, else "shares".
+        position: Where a page shows several arms, and the table has a row for each: the column with their places.
+        features: Columns that describe the visitor. None takes those that can; an empty list takes none.
+        agents: Policies to try. None takes some that suit the log; an empty list takes none, which is quick.
+        visitors: How many each policy serves. None takes up to 1,000.
+        replications: How often to replay the log.
+        seed: Seed of all randomness.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+
+    Raises:
+        BadParameter: One line that says what is wrong with the log.
+    """
+    columns = {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal}
+    study = ClickStudy(
+        data, columns, features=features, agents=agents, visitors=visitors, replications=replications, seed=seed
+    )
+    return study.result(None if study.experiment is None else play_here(study.experiment))
+
+
+class ClickStudy:
+    """A log that was read, how its arms did, and what remains to be played.
+
+    Arguments and errors are those of `clicks`. ``columns`` says which is the action, the reward and the propensity, and
+    holds other parameters of `Logged`; with a "position", those of `LoggedPages`.
+    """
+
+    def __init__(
+        self,
+        data: Any,
+        columns: Mapping[str, str | None],
+        *,
+        features: Sequence[str] | None = None,
+        agents: Sequence[Spec] | None = None,
+        visitors: int | None = None,
+        replications: int = 20,
+        seed: int = 0,
+    ) -> None:
+        data = frame_of_feedback(data) if isinstance(data, Mapping) else data
+        parameters: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
+        if isinstance(data, str) and data == "shop_like":
+            parameters.setdefault("position", "place")
+        if "position" in parameters and features:
+            raise BadParameter("visitors are not told apart where a page has several places: leave out the features")
+        if features is not None and "position" not in parameters:
+            parameters["features"] = features
+        self.replay = environment("logged_pages" if "position" in parameters else "logged", data=data, **parameters)
+        self.data, self.replications, self.seed = data if isinstance(data, str) else "the table", replications, seed
+        try:
+            built = self.replay.build(Streams(seed, 2))
+        except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
+            raise BadParameter(str(error.__cause__ or error)) from error
+        self.about: dict[str, Any] = built.about()
+        self._knows_visitors = built.problem.context is not None
+        rounds = self.about["rounds"]
+        if (visitors or 0) > rounds:
+            raise BadParameter(
+                f"{self.data} can tell how {rounds:,} visitors would have fared with another policy, not {visitors:,}: "
+                "lower --visitors"
+            )
+        if self.about["clicks"] in (0, self.about["rows"]):
+            column = f"{self.data}: column '{self.about['reward']}'"
+            raise BadParameter(f"{column} is {self.about['mean']:g} in every row: no policy can do better than another")
+        self._arms = compare_arms(self.about)
+        self._agents, self._visitors = agents, visitors or min(MOST_VISITORS, rounds)
+
+    @property
+    def _usual(self) -> tuple[Spec, ...]:
+        """Policies that suit the log."""
+        if "by_place" in self.about:
+            return FOR_PAGES
+        if self.about["clicks"] is None:
+            return _for_sales(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
+        return FOR_VISITORS if self._knows_visitors else FOR_ARMS
+
+    @cached_property
+    def experiment(self) -> Experiment | None:
+        """Policies on the replayed log and in the simulator; None if there are none, or too few visitors for them."""
+        has_simulator = self.about["clicks"] is not None and "by_place" not in self.about
+        policies = self._usual if self._agents is None else tuple(self._agents)
+        if not policies or self.about["rounds"] < LEAST_ROUNDS:
+            return None
+        simulators = [environment("click_model", **self.replay.given).named(SIMULATOR)] if has_simulator else []
+        return Experiment(
+            name="clicks",
+            environments=[self.replay.named(REPLAY), *simulators],
+            agents=policies,
+            horizon=self._visitors,
+            replications=self.replications,
+            seed=self.seed,
+            checkpoints=20,
+            summary="Which policy would have done best on this log of clicks?",
+        )
+
+    def result(self, played: Log | None) -> ClickResult:
+        """What the log shows; ``played`` is the log of `experiment`, or None before it is played."""
+        policies, pairs = [], []
+        if played is not None:
+            policies = rate_policies(played, self.about)
+            cells = played.select(None, [REPLAY])
+            pairs = [pair.as_row() for pair in cells.comparisons()] if len(cells.cells) > 1 else []
+        return ClickResult(
+            data=self.data,
+            log=self.about,
+            arms=self._arms,
+            learning=tuple(policies),
+            pairs=tuple(pairs),
+            visitors=0 if played is None else self._visitors,
+            replications=self.replications,
+            played=played,
+        )

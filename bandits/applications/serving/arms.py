@@ -1,0 +1,95 @@
+"""Arms that are away for one visitor, and arms that come later: what an agent knows, in one that is built for them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import BadParameter, UnsupportedProblem
+from ...protocol import Problem
+from ...simulation.loop import MIN_LANES
+from .knowledge import is_array, is_plain, put, take
+
+__all__ = ["Absence", "with_more_arms", "with_room"]
+
+
+class Absence:
+    """Lets an agent choose without some arms.
+
+    Args:
+        problem: What is played.
+        build: Builds an agent that knows nothing yet, for another problem.
+
+    Raises:
+        UnsupportedProblem: The agent cannot leave out arms.
+    """
+
+    def __init__(self, problem: Problem, build: Callable[[Problem], Any]) -> None:
+        self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
+        self._twin = build(dataclasses.replace(problem, absent=lambda t: self._away))
+
+    def choose(self, agent: Any, t: int, context: Any, absent: Iterable[int]) -> Any:
+        """What the agent would choose in round t without these arms; it learns nothing of it.
+
+        Raises:
+            BadParameter: ``absent`` names something that is no arm, or all arms.
+        """
+        listed, n_arms = np.atleast_1d(np.array([*absent])), len(self._away)
+        if not {*listed.tolist()} <= {*range(n_arms)} or len({*listed.tolist()}) == n_arms:
+            raise BadParameter(f"absent names some of the arms 0 to {n_arms - 1}, and not all, got {[*absent]}")
+        self._away[:] = False
+        self._away[listed] = True
+        knowledge = take(agent).items()  # not its switches, which say whether arms can be away
+        put({path: value for path, value in knowledge if _is_state(value)}, self._twin)
+        action = self._twin.act(t, context)
+        if np.isin(action, listed).any():
+            raise BadParameter(f"absent leaves too few arms for a list, got {[*absent]}")
+        return action
+
+
+def with_more_arms(problem: Problem, n_arms: int) -> Problem:
+    """The problem with more arms, of which it says as much as of the others.
+
+    Raises:
+        BadParameter: There are not more, or the problem says something of each arm.
+    """
+    if not isinstance(n_arms, int | np.integer) or n_arms <= problem.n_arms:
+        raise BadParameter(f"there are {problem.n_arms} arms: give a larger number, got {n_arms!r}")
+    context = problem.context
+    for name in ("observation_sd", "arm_values", "arm_groups", "n_options", "lists", "prices", "budgets"):
+        if getattr(problem, name) is not None:
+            raise BadParameter(f"the problem says {name} of its arms: declare a new one, with those of all arms")
+    if context is not None and context.features is not None:
+        raise BadParameter("the features of the arms never change: declare a new problem, with those of all arms")
+    noise = problem.noise_sd
+    if noise is not None and (noise != noise[0]).any():
+        raise BadParameter("the noise of the arms differs: declare a new problem, with that of all arms")
+    return dataclasses.replace(
+        problem, n_arms=int(n_arms), noise_sd=None if noise is None else np.full(n_arms, noise[0])
+    )
+
+
+def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
+    """Arrays of an agent in the shapes of one with more arms, whose last entries stay as they are there.
+
+    Raises:
+        UnsupportedProblem: One of them has another shape altogether.
+    """
+    grown = {}
+    for path, value in knowledge.items():
+        new = current.get(path)
+        if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
+            continue
+        if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
+            raise UnsupportedProblem(f"cannot take new arms: its '{path}' has no room for them. Teach a new policy")
+        grown[path] = new.copy()
+        grown[path][tuple(map(slice, value.shape))] = value
+    return grown
+
+
+def _is_state(value: Any) -> bool:
+    return is_array(value) or (is_plain(value) and not isinstance(value, bool))

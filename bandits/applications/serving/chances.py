@@ -1,0 +1,54 @@
+"""The probability with which an agent chooses each arm."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+from ...numerics.philox import Key
+from ...numerics.streams import Streams
+from ...protocol import Abilities
+from ...simulation.state import leaves
+
+__all__ = ["Chances"]
+
+_KNOWN = (np.ndarray, np.generic, str, bytes, int, float, type(None))
+_ELSEWHERE = 2**31  # the first of the replications whose random numbers nobody plays with
+
+
+class Chances:
+    """What an agent would do, of which only the first replication counts.
+
+    Args:
+        agent: The agent. It is only asked, but with other random numbers: let it be one that does not play.
+        streams: Where its random numbers come from.
+    """
+
+    def __init__(self, agent: Any, streams: Streams) -> None:
+        self._agent, self._streams = agent, (streams.agent, streams.ties)
+        self._name = Abilities.of(agent).drawn_from
+        state = list(leaves(agent))
+        self._keys = [leaf for leaf in state if isinstance(leaf.value, Key)]
+        # what is neither an array nor a number may be a source of random numbers, too
+        self.exact = self._name is not None or all(isinstance(leaf.value, _KNOWN) for leaf in state)
+
+    def of(self, t: int, context: Any, n_arms: int, draws: int) -> FloatArray:
+        """Probability of each arm in round t, shape (K,): exact, or from so many draws."""
+        if self._name is not None:
+            self._agent.act(t, context)
+            exact: FloatArray = getattr(self._agent, self._name)[:, 0]
+            return np.asarray(exact / exact.sum())
+        counts: FloatArray = np.zeros(n_arms)
+        for i in range(1 if self.exact else draws):
+            self._move(_ELSEWHERE + i)
+            counts[self._agent.act(t, context)[..., 0]] += 1.0
+        return np.asarray(counts / (1 if self.exact else draws))
+
+    def _move(self, first: int) -> None:
+        """Let the random numbers be those of another replication."""
+        for stream in self._streams:
+            stream.move(first)
+        for leaf in self._keys:
+            setattr(leaf.holder, leaf.name, leaf.value._replace(first=np.uint64(first)))

@@ -1,0 +1,92 @@
+"""Saved policies: plain arrays in an ``.npz`` file, and facts as JSON in one of them.
+
+Reading a file executes nothing that is in it. A checksum over all arrays finds what was damaged or changed by accident;
+it does not tell who wrote the file.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import os
+import zipfile
+import zlib
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import PolicyFileError, StoreError
+from ...io.store.disk import Disk
+
+__all__ = ["read", "write"]
+
+Arrays = Mapping[str, NDArray[Any]]
+
+FORMAT = 1
+_FACTS, _CHECKSUM = "facts", "sha256"
+
+
+def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
+    """Write a file: whole or not at all.
+
+    Raises:
+        StoreError: It cannot be written.
+    """
+    text = json.dumps({"format": FORMAT, **facts})
+    members: dict[str, Any] = {_FACTS: np.frombuffer(text.encode(), dtype=np.uint8), **arrays}
+    members[_CHECKSUM] = _checksum(members)
+    data = io.BytesIO()
+    np.savez(data, **members)
+    try:
+        disk = Disk()
+        disk.write(Path(path).resolve(), data.getvalue())  # a link stays one
+        disk.settle()
+    except OSError as error:
+        raise StoreError(f"cannot write {path}: {error.strerror}") from error
+
+
+def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
+    """Facts and arrays of a file.
+
+    Raises:
+        PolicyFileError: It cannot be read, is damaged, or holds no policy.
+    """
+    try:
+        data = Path(path).read_bytes()
+    except OSError as error:
+        raise PolicyFileError(f"cannot read {path}: {error.strerror}") from error
+    try:
+        with zipfile.ZipFile(io.BytesIO(data)) as members:
+            damaged = members.testzip()
+        with np.load(io.BytesIO(data), allow_pickle=False) as file:
+            arrays = {} if damaged else {name: file[name] for name in file.files}
+    except _UNREADABLE as error:
+        raise PolicyFileError(f"{path} is no saved policy, or only a part of one: save it again") from error
+    checksum = arrays.pop(_CHECKSUM, None)
+    if not damaged and (checksum is None or _FACTS not in arrays):
+        raise PolicyFileError(f"{path} holds arrays, but no policy: those are written by Policy.save")
+    if damaged or not np.array_equal(checksum, _checksum(arrays)):
+        raise PolicyFileError(f"{path} is not what was saved, it was damaged or changed: save it again")
+    facts = json.loads(arrays.pop(_FACTS).tobytes())
+    if facts["format"] != FORMAT:
+        raise PolicyFileError(f"{path} was saved by version {facts['version']} of this package: install that, or later")
+    return facts, arrays
+
+
+_UNREADABLE = (
+    OSError, ValueError, LookupError, EOFError, MemoryError, NotImplementedError, RuntimeError,
+    zipfile.BadZipFile, zlib.error,
+)  # fmt: skip  # what damaged archives may raise
+
+
+def _checksum(arrays: Arrays) -> NDArray[np.uint8]:
+    """Checksum over names, types, shapes and numbers."""
+    checksum = hashlib.sha256()
+    for name, array in sorted(arrays.items()):
+        checksum.update(f"{name} {array.dtype.str} {array.shape}\n".encode())
+        checksum.update(np.ascontiguousarray(array).tobytes())
+    return np.frombuffer(checksum.digest(), dtype=np.uint8)

@@ -1,0 +1,131 @@
+"""What an agent knows, taken out of it, and put into another one that was constructed alike.
+
+It is a dictionary from paths in the agent, such as "models/theta", to what lies there. Arrays, numbers and texts can
+be moved. Anything else, such as a generator of random numbers, must be as it is in a new agent. The engine's own random
+numbers need not be moved: they are a function of seed, replication and round.
+
+Agents of the package keep what they know in attributes without a leading underscore. These names are a promise, because
+saved policies use them. All else is scratch, or can be computed again. Agents of others may keep it anywhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+
+from ...numerics.streams import Stream, Streams
+from ...protocol import Agent
+from ...simulation.state import Leaf, leaves
+
+__all__ = ["FORMER_DEFAULTS", "difference", "is_array", "is_plain", "put", "renamed", "take", "wipe"]
+
+FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
+FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
+
+
+def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
+    """Everything that an agent keeps, or only what has a public name. Arrays are its own, not copies."""
+    known = {path: leaf.value for path, leaf in _leaves(agent).items()}
+    return {path: value for path, value in known.items() if "/_" not in f"/{path}"} if public else known
+
+
+def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
+    """What a file says of the paths that are there, which may have had other names when it was written.
+
+    Version 0.1.0 saved everything, and some names that are public today had an underscore.
+    """
+    known = {f"/{name}".replace("/_", "/")[1:]: value for name, value in saved.items()}
+    known |= {name: value for name, value in saved.items() if "/_" not in f"/{name}"}
+    former = {path: "/".join(FORMER_NAMES.get(name, name) for name in path.split("/")) for path in there}
+    return {path: known[name] for path, old in former.items() for name in (old, path) if name in known}
+
+
+def put(known: Mapping[str, Any], agent: Agent) -> None:
+    """Let an agent know what another one does, as far as it has these paths.
+
+    Paths are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
+    the agent.
+    """
+    by_path = _leaves(agent)
+    holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}
+    for path, value in known.items():
+        leaf = by_path.get(path)
+        if leaf is None:
+            within, _, name = path.rpartition("/")
+            leaf = _free_leaf(holders.get(within), name)
+        if leaf is None or not _can_move(value) or not _can_move(leaf.value) or _same(leaf.value, value):
+            continue
+        if isinstance(leaf.value, np.ndarray) and isinstance(value, np.ndarray) and _kind(leaf.value) == _kind(value):
+            leaf.value[...] = value  # where it lies: it may be a part of another array
+            continue
+        value = value.copy() if isinstance(value, np.ndarray) else value
+        if isinstance(leaf.holder, dict | list):
+            leaf.holder[leaf.name] = value
+        else:
+            with suppress(AttributeError):  # a tuple, or another object that cannot change
+                setattr(leaf.holder, leaf.name, value)
+
+
+def wipe(agent: Agent, twin: Agent) -> None:
+    """Write zeros where a new agent has found leftovers in memory, so that they get into no file.
+
+    Scratch arrays begin with them. Nothing else can differ between two new agents.
+    """
+    others = take(twin)
+    for path, value in take(agent).items():
+        other = others.get(path)
+        if isinstance(value, np.ndarray) and isinstance(other, np.ndarray) and _kind(value) == _kind(other):
+            leftovers = _bits(value) != _bits(other)
+            if leftovers.any():
+                value[leftovers] = 0
+
+
+def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
+    """The first path where two agents differ in a single bit; None if there is none."""
+    paths = (*known, *(other.keys() - known.keys()))
+    return next((p for p in paths if p not in known or p not in other or not _same(known[p], other[p])), None)
+
+
+def is_array(value: Any) -> bool:
+    """Whether it can be an array of a file."""
+    return isinstance(value, np.ndarray | np.generic) and not value.dtype.hasobject
+
+
+def is_plain(value: Any) -> bool:
+    """Whether it can be written as text, and read back as it was."""
+    return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
+
+
+def _leaves(agent: Agent) -> dict[str, Leaf]:
+    of_agent = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
+    return {"/".join(map(str, leaf.path)): leaf for leaf in of_agent}
+
+
+def _free_leaf(holder: Any, name: str) -> Leaf | None:
+    """The leaf for an attribute that an agent gets only as it plays; None if that cannot be one."""
+    default = getattr(type(holder), name, None)
+    if holder is None or isinstance(holder, dict | list | tuple) or name.startswith("__") or not is_plain(default):
+        return None
+    return Leaf(holder, name, default, (name,))
+
+
+def _can_move(value: Any) -> bool:
+    return is_array(value) or is_plain(value)
+
+
+def _same(a: Any, b: Any) -> bool:
+    if isinstance(a, np.ndarray) and isinstance(b, np.ndarray):
+        return _kind(a) == _kind(b) and a.tobytes() == b.tobytes()
+    return type(a) is type(b) and bool(a == b or (a != a and b != b))
+
+
+def _kind(array: np.ndarray[Any, Any]) -> tuple[Any, ...]:
+    return array.dtype, array.shape
+
+
+def _bits(array: np.ndarray[Any, Any]) -> np.ndarray[Any, Any]:
+    """The same memory as whole numbers, in which NaN equals NaN."""
+    return array.view(f"u{array.itemsize}") if array.dtype.kind == "f" else array

@@ -1,0 +1,145 @@
+"""What a service passes to a policy, checked: contexts, the arms that were shown, what came of them, and budgets."""
+
+from __future__ import annotations
+
+import math
+from typing import Any, SupportsFloat
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from ...errors import BadParameter
+from ...protocol import FloatArray, Problem
+from ...simulation.loop import MIN_LANES
+
+__all__ = ["arms_of", "budgets_of", "check_reward", "check_whole", "context_of", "observed", "repeated", "spent"]
+
+_MOST = 1e6  # of a feature: sums of squares of larger ones have no digits left for the others
+
+
+def check_whole(name: str, value: Any, least: int) -> None:
+    """Refuse what is no whole number, or too small."""
+    if not (isinstance(value, int | np.integer) and value >= least):
+        raise BadParameter(f"{name} must be a whole number of at least {least}, got {value!r}")
+
+
+def check_reward(problem: Problem, reward: Any) -> None:
+    """Refuse what is no number in the problem's range; of a list, that is the range of one place, and any will do."""
+    low, high = problem.reward_range if problem.reward_range and problem.n_places is None else (-math.inf, math.inf)
+    number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
+    if not number or not low <= reward <= high:
+        raise BadParameter(f"a reward is a number in [{low:g}, {high:g}], as the problem says, got {reward!r}")
+
+
+def _floats(values: Any, expected: str) -> FloatArray:
+    """A new array of these numbers; if they are none, the message says what is ``expected``."""
+    try:
+        return np.array(values, dtype=np.float64)
+    except (TypeError, ValueError):
+        raise BadParameter(f"{expected}, got {values!r:.80}") from None
+
+
+def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
+    """The context as the agent gets it, from (d, K) or (d,): that of the problem if it never changes, None without."""
+    facts = problem.context
+    if facts is None:
+        if context is not None:
+            raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
+        return None
+    if context is None and facts.features is not None:
+        context = facts.features[..., 0]
+    shape = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
+    features = None if context is None else _floats(context, "a context is an array of numbers")
+    if features is None or features.shape != shape:
+        raise BadParameter(
+            f"a context has the shape {shape} here, got {'none' if features is None else features.shape}"
+        )
+    if not (np.abs(features) <= _MOST).all():
+        raise BadParameter(f"a context holds NaN or a number beyond {_MOST:g}: take it out, or scale it")
+    return repeated(features)
+
+
+def repeated(values: ArrayLike) -> NDArray[Any]:
+    """The same for each replication: an agent plays at least two."""
+    return np.repeat(np.asarray(values)[..., None], MIN_LANES, axis=-1)
+
+
+def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
+    """The arm that a service has shown, or the list of arms."""
+    if problem.n_places is None:
+        if arm not in range(problem.n_arms):
+            raise BadParameter(f"an arm is a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
+        return int(arm)
+    listed = np.atleast_1d(np.asarray(arm))
+    named = [entry for entry in listed.tolist() if entry != -1]  # an empty place
+    if len(listed) != problem.n_places or len({*named}) < len(named) or not {*named} <= {*range(problem.n_arms)}:
+        raise BadParameter(
+            f"a list has {problem.n_places} different arms from 0 to {problem.n_arms - 1}, the first place first, got "
+            f"{arm!r}"
+        )
+    if problem.lists is not None and not (problem.lists == listed).all(axis=1).any():
+        raise BadParameter(f"the list {listed.tolist()} is not among those allowed")
+    return tuple(map(int, listed))
+
+
+def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> FloatArray | None:
+    """Observations as the agent gets them.
+
+    Args:
+        problem: What is played.
+        arm: The arm that was shown, or the list.
+        observations: What each arm showed, (K,), where one arm shows others; what each place of a list showed, (M,),
+            with None or NaN where nobody looked; else None.
+
+    Returns:
+        The same, with 0 for arms that the one played does not show.
+    """
+    levels, places = problem.observation_sd, problem.n_places
+    if places is None and (observations is None) != (levels is None):
+        raise BadParameter("observations belong to problems with side observations, and those need them")
+    if observations is None:
+        if places is not None:
+            raise BadParameter(f"say what each of the {places} places showed: observations=[0, 1, None]")
+        return None
+    values = _floats(observations, "observations are numbers, one for each arm")
+    if places is not None:
+        low, high = problem.reward_range or (-np.inf, np.inf)
+        if values.shape != (places,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
+            raise BadParameter(
+                f"there is one observation for each of {places} places, in [{low:g}, {high:g}] or None, got "
+                f"{observations!r:.80}"
+            )
+        return np.where(np.array(arm) >= 0, values, np.nan)  # nobody sees an empty place
+    assert levels is not None  # or else observations would be None
+    if values.shape != (problem.n_arms,):
+        raise BadParameter(f"there is one observation for each of {problem.n_arms} arms, got {values.shape}")
+    seen = np.isfinite(levels[arm])
+    if (missing := np.flatnonzero(seen & ~np.isfinite(values))).size:
+        k = missing[0]
+        raise BadParameter(f"arm {arm} shows arm {k}, whose observation must be a finite number, got {values[k]:g}")
+    return np.where(seen, values, 0.0)
+
+
+def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
+    """What a round has spent of each budget, (D,); None if there are no budgets. To skip a round costs nothing."""
+    if problem.budgets is None:
+        if costs is not None:
+            raise BadParameter("costs belong to problems with budgets, and this one has none: Problem(budgets=...)")
+        return None
+    n = len(problem.budgets)
+    if costs is None and arm == problem.n_arms - 1:
+        return np.zeros(n)
+    expected = f"say what the round has spent of each of {n} budgets, at most 1: costs={[0.5] * n}"
+    paid = np.atleast_1d(_floats(costs, expected))
+    if paid.shape != (n,) or not ((paid >= 0) & (paid <= 1)).all():
+        raise BadParameter(f"{expected}, got {costs!r:.80}")
+    return paid
+
+
+def budgets_of(budgets: ArrayLike) -> FloatArray:
+    """Budgets as a new array (D,)."""
+    expected = "budgets are numbers of at least 1, for a round can spend one unit: [250]"
+    units = _floats(budgets, expected)
+    if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():
+        raise BadParameter(f"{expected}, got {budgets!r:.80}")
+    return units

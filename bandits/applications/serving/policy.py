@@ -1,0 +1,380 @@
+"""An agent in a service: it chooses for one visitor after the other, and learns from rewards as they come.
+
+    policy = Policy(agent("thompson_beta"), Problem(n_arms=3, reward_range=(0.0, 1.0)))
+    t, arm = policy.act()           # a visitor comes: show this arm, and remember t
+    policy.update(t, reward=1.0)    # later, if at all
+    policy.save("policy.npz")
+    policy = Policy.load("policy.npz")
+
+The agent plays as replication 0 of a simulation with the same seed does, to the last bit, if rewards come at once. A
+batch has at least two replications (see `bandits.simulation.loop`): the second learns the same as the first, and nobody
+sees what it chooses.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import os
+from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, in_one_line
+from ...numerics.arrays import FloatArray
+from ...numerics.streams import STREAM_VERSION, Streams
+from ...protocol import Abilities, Feedback, Problem, method
+from ...simulation.delays.round_state import Reminder
+from ...simulation.loop import MIN_LANES
+from ...simulation.pairing import build_for, problem_for
+from ...simulation.specs import Spec
+from ...simulation.validation import Referee
+from ...version import __version__
+from .arms import Absence, with_more_arms, with_room
+from .chances import Chances
+from .file import read, write
+from .knowledge import FORMER_DEFAULTS, difference, is_array, is_plain, put, renamed, take, wipe
+from .observed import arms_of, budgets_of, check_reward, check_whole, context_of, observed, repeated, spent
+from .problem import check, described, of_known_noise, problem_of
+
+__all__ = ["Choice", "Policy"]
+
+
+class Choice(NamedTuple):
+    """What a visitor gets to see.
+
+    Attributes:
+        t: Number of the round, for `Policy.update`.
+        arm: The arm, 0..K-1; where the problem asks for lists, a tuple of arms, the first place first.
+    """
+
+    t: int
+    arm: Any
+
+
+class _Waiting(NamedTuple):
+    """A round without a reward yet: the arm, and what the agent must be reminded of."""
+
+    arm: Any
+    notes: list[NDArray[Any]]
+
+
+class Policy:
+    """An agent that chooses for one visitor at a time.
+
+    Args:
+        agent: The agent, as for a simulation: ``agent("thompson_beta")``.
+        problem: What the agent may know. Of an environment only its `Problem` is taken, not its means.
+        horizon: How many rounds you expect; some agents choose their parameters by it.
+        seed: Seed of the agent's randomness.
+        most_waiting: How many rounds can wait for their reward; the oldest are forgotten.
+
+    Attributes:
+        t: Rounds so far.
+        left: What is left of each budget, (D,); None without budgets.
+
+    Raises:
+        BadParameter: A parameter is wrong, or the horizon is missing.
+        UnsupportedProblem: The agent cannot play the problem, or not in a service.
+    """
+
+    def __init__(
+        self,
+        agent: Spec,
+        problem: Problem | Spec,
+        *,
+        horizon: int | None = None,
+        seed: int = 0,
+        most_waiting: int = 100_000,
+    ) -> None:
+        check_whole("seed", seed, 0)
+        if horizon is not None:
+            check_whole("horizon", horizon, 1)
+        check_whole("most_waiting", most_waiting, 1)
+        if not isinstance(agent, Spec) or agent.kind != "agent":
+            raise BadParameter(f"the agent comes first, declared with agent(...), got {agent!r:.80}")
+        if isinstance(problem, Spec) and problem.kind != "environment":
+            raise BadParameter(f"the problem is a Problem, or declared with environment(...), got {problem.label}")
+        stated: Problem = problem.build(Streams(seed, MIN_LANES)).problem if isinstance(problem, Spec) else problem
+        check(agent, stated)
+        self.spec, self.seed, self.most_waiting = agent, int(seed), int(most_waiting)
+        self.horizon = None if horizon is None else int(horizon)
+        self.problem = problem_of(described(stated))
+        self.t, self._learnt = 0, 0
+        self.left: FloatArray | None = None if stated.budgets is None else budgets_of(stated.budgets)
+        self._agent = self._new_agent()
+        wipe(self._agent, self._new_agent())
+        self._referee = Referee(self.problem, MIN_LANES)
+        self._reminder = Reminder(self._agent, self.problem)
+        self._reminded = False  # whether the agent was reminded of another round than the last
+        self._waiting: OrderedDict[int, _Waiting] = OrderedDict()  # a dict looks long for its first entry
+        self._absence: Absence | None = None
+
+    def act(self, context: ArrayLike | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
+        """Choose an arm for the next visitor; the last one, to skip the round, once a budget has no unit left.
+
+        Args:
+            context: Features of the round: shape (d, K), or (d,) if all arms share them. None if there are none, or if
+                they never change.
+            arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
+                the probability of their own choice cannot.
+            absent: Arms that this visitor cannot get, such as what is sold out. Index policies, Thompson sampling and
+                linear agents can leave them out.
+        """
+        if arm is not None and Abilities.of(self._agent).learns_own_choices:
+            raise BadParameter(f"agent {self.spec.label} learns only from arms that it chose: leave out arm={arm}")
+        spent_all = arm is None and self.left is not None and (self.left < 1).any()
+        if arm is not None:
+            arm = arms_of(self.problem, arm)
+        seen, t = context_of(self.problem, context), self.t + 1
+        if absent := [*absent]:
+            if arm is not None:
+                raise BadParameter("say which arm to use, or which are absent, and not both")
+            self._absence = self._absence or Absence(self.problem, self._new_agent)
+            arm = self._referee.action(self._absence.choose(self._agent, t, seen, absent))[..., 0].tolist()
+        chosen = self._referee.action(self._agent.act(t, seen))[..., 0].tolist()
+        if arm is None or spent_all:
+            arm = self.problem.n_arms - 1 if spent_all else chosen
+        arm = tuple(arm) if isinstance(arm, list) else arm
+        notes = [np.array(note[..., 0]) for note in self._reminder.notes(seen, repeated(arm))]
+        if played := method(self._agent, "played"):
+            played(t, repeated(arm))
+        self.t, self._reminded, self._waiting[t] = t, False, _Waiting(arm, notes)
+        if len(self._waiting) > self.most_waiting:
+            self._waiting.popitem(last=False)
+        return Choice(t, arm)
+
+    def update(
+        self, t: int, reward: float = 0.0, observations: ArrayLike | None = None, costs: ArrayLike | None = None
+    ) -> None:
+        """Learn from the reward of a round. Rewards may come in any order, once for each round.
+
+        Args:
+            t: The round, as `act` gave it.
+            reward: The reward of that round; leave it out for a list.
+            observations: What each arm showed, shape (K,), if the problem has side observations; anything, such as None
+                or NaN, for arms that showed nothing. Of a list, what each place showed, shape (M,), and None where
+                nobody looked.
+            costs: What the round has spent of each budget, if the problem has some, (D,).
+        """
+        if not isinstance(t, int | np.integer):
+            raise BadParameter(f"t is the whole number that act returned, got {t!r}")
+        if t not in self._waiting:
+            raise BadParameter(f"round {t} waits for no reward: it was not played, has had its reward, or is too old")
+        check_reward(self.problem, reward)
+        shown = observed(self.problem, self._waiting[t].arm, observations)
+        paid = spent(self.problem, self._waiting[t].arm, costs)
+        arm, notes = self._waiting.pop(t)
+        # each counts as a round of its own, because rewards that come together need different random numbers, and not
+        # as one before the last visitor: agents that forget count rounds
+        self._learnt = max(self._learnt + 1, self.t)
+        if t != self.t or self._reminded:
+            self._reminder.remind(self._learnt, [repeated(note) for note in notes])
+            self._reminded = True
+        if self.left is not None and paid is not None:
+            self.left -= paid
+        seen, cost = (None if values is None else repeated(values) for values in (shown, paid))
+        feedback = Feedback(np.full(MIN_LANES, float(reward)), np.full(MIN_LANES, math.nan), seen, cost)
+        self._agent.update(self._learnt, repeated(arm), feedback)
+
+    def with_arms(self, n_arms: int) -> Policy:
+        """The same policy with more arms: it knows what it knew of the others, and nothing of the new ones.
+
+        Raises:
+            BadParameter: There are not more, or the problem or a round that waits for its reward says too much of each.
+            UnsupportedProblem: The agent has no room for them.
+        """
+        problem = with_more_arms(self.problem, n_arms)
+        if any(waiting.notes for waiting in self._waiting.values()):
+            raise BadParameter(f"{len(self._waiting)} rounds wait for their reward: first update them")
+        return self._changed(problem, self.horizon)
+
+    def with_budget(self, budget: ArrayLike, horizon: int) -> Policy:
+        """The same policy with new money, such as that of the next day; what was left is gone.
+
+        Args:
+            budget: What may be spent of each resource from now on, (D,).
+            horizon: How many rounds you expect from now on.
+        """
+        check_whole("horizon", horizon, 1)
+        new_money, budgets = budgets_of(budget), self.problem.budgets
+        if self.left is None or budgets is None or len(new_money) != len(budgets):
+            raise BadParameter(f"the problem has {0 if budgets is None else len(budgets)} budgets, got {budget!r:.80}")
+        problem = dataclasses.replace(self.problem, budgets=budgets - self.left + new_money)  # with what was spent
+        new = self._changed(problem, self.t + horizon)
+        new.left = new_money
+        return new
+
+    def _changed(self, problem: Problem, horizon: int | None) -> Policy:
+        """A policy for another problem that knows what this one does."""
+        new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
+        put(with_room(take(self._agent, public=True), take(new._agent, public=True)), new._agent)
+        new.t, new._learnt, new._reminded, new._waiting = self.t, self._learnt, True, self._waiting.copy()
+        return new
+
+    def play(self, environment: Spec, rounds: int) -> FloatArray:
+        """Learn in a simulation, before the first visitor comes; return the rewards, shape (rounds,)."""
+        if environment.arrivals is not None:
+            raise BadParameter(f"rewards of {environment.label} are late, and here they come at once: leave that out")
+        check_whole("rounds", rounds, 0)
+        world = environment.build(Streams(self.seed, MIN_LANES))
+        if method(world, "refuse"):
+            raise BadParameter(
+                f"{environment.label} shows what one arm brought in each round, not any: teach the policy these rounds "
+                "with act(context, arm=...) and update"
+            )
+        if method(world, "renewed"):
+            raise BadParameter(f"{environment.label} replaces arms, and the arms of a policy stay")
+        if world.problem.n_arms != self.problem.n_arms:
+            raise BadParameter(
+                f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
+                f"{self.problem.n_arms}: train it on an environment with as many"
+            )
+        shows, expected = world.problem.observation_sd, self.problem.observation_sd
+        if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
+            raise BadParameter(
+                f"in {environment.label}, other arms are shown than the policy knows: train it on its own"
+            )
+        rewards = np.empty(rounds)
+        for i in range(rounds):
+            context = world.observe(self.t + 1)
+            t, arm = self.act(None if context is None else context[..., 0])
+            feedback = world.step(t, repeated(arm))
+            rewards[i] = feedback.reward[0]
+            more = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
+            self.update(t, rewards[i], *more)
+        return rewards
+
+    @property
+    def phases(self) -> Sequence[int]:
+        """Rounds of each phase, if the agent looks at rewards at their ends only; else empty."""
+        phases = getattr(self._agent, "phases", ())
+        return tuple(phases) if isinstance(phases, list | tuple) else ()
+
+    def answer(self) -> int | None:
+        """The arm that the agent recommends; None while it is undecided, or if it never gives an answer."""
+        arm = int(answer()[0]) if (answer := method(self._agent, "answer")) else -1
+        return None if arm < 0 else arm
+
+    def leading(self) -> int | None:
+        """The arm that looks best so far, if you must stop before the agent is sure; None if it never answers."""
+        arm, leading = self.answer(), method(self._agent, "leading")
+        return int(leading()[0]) if arm is None and leading else arm
+
+    @property
+    def exact(self) -> bool:
+        """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
+        return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
+
+    def probabilities(self, context: ArrayLike | None = None, *, draws: int = 1000) -> FloatArray:
+        """Probability of each arm in the next round, shape (K,). Asking changes nothing.
+
+        They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the
+        standard error is at most 0.016.
+        """
+        if draws < 1:
+            raise BadParameter(f"draws must be at least 1, got {draws}")
+        streams = Streams(self.seed, MIN_LANES)
+        _, twin = self._copied(streams)
+        return Chances(twin, streams).of(self.t + 1, context_of(self.problem, context), self.problem.n_arms, draws)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Write what the agent knows into a file of plain arrays, from which `load` goes on to the bit.
+
+        Raises:
+            PolicyFileError: The agent keeps something that is neither an array nor a number.
+            StoreError: The file cannot be written.
+        """
+        knowledge, _ = self._copied()
+        arrays = {f"agent/{name}": np.asarray(value) for name, value in knowledge.items() if is_array(value)}
+        arrays["waiting/t"] = np.array(list(self._waiting), dtype=np.int64)
+        arrays["waiting/arm"] = np.array([waiting.arm for waiting in self._waiting.values()], dtype=np.int64)
+        for i, notes in enumerate(zip(*(waiting.notes for waiting in self._waiting.values()), strict=True)):
+            arrays[f"waiting/notes/{i}"] = np.stack(notes)
+        facts = {
+            "version": __version__,
+            "streams": STREAM_VERSION,
+            "agent": self.spec.as_json(),
+            "problem": described(self.problem),
+            "options": {"horizon": self.horizon, "seed": self.seed, "most_waiting": self.most_waiting},
+            "rounds": [self.t, self._learnt, self._reminded],
+            "left": None if self.left is None else self.left.tolist(),
+            "values": {name: value for name, value in knowledge.items() if is_plain(value)},
+        }
+        write(path, facts, arrays)
+
+    @classmethod
+    def load(cls, path: str | os.PathLike[str]) -> Policy:
+        """Read what `save` wrote. Nothing in the file is executed.
+
+        Raises:
+            PolicyFileError: The file cannot be read, is damaged, or was saved by a version that is too different.
+            UnknownName: No agent of its name is registered; load the plug-in that it comes from first.
+        """
+        facts, arrays = read(path)
+        saved = f"{path} was saved by bandits {facts['version']}: go on with that version, for in {__version__}, "
+        try:
+            saved_agent = {"defaults": FORMER_DEFAULTS.get(facts["agent"]["name"]), **facts["agent"]}
+            policy = cls(Spec.from_json("agent", saved_agent), problem_of(facts["problem"]), **facts["options"])
+        except (TypeError, BadParameter) as error:
+            raise PolicyFileError(saved + in_one_line(error)) from error
+        knowledge = {name.removeprefix("agent/"): a[()] for name, a in arrays.items() if name.startswith("agent/")}
+        knowledge |= facts["values"]
+        if policy.spec.built_in:
+            current = take(policy._agent, public=True)
+            knowledge = renamed(knowledge, current)
+            if any("noise/" in key for key in current.keys() - knowledge.keys()):
+                policy = cls(policy.spec, of_known_noise(policy.problem), **facts["options"])
+        put(knowledge, policy._agent)
+        current = take(policy._agent, public=policy.spec.built_in)
+        expected = {key for key, value in current.items() if is_array(value)}
+        if not policy.spec.built_in:  # its numbers and texts may be what it has learnt, not constants
+            expected |= {key for key, value in current.items() if is_plain(value)}
+        key = difference(knowledge, {key: current[key] for key in current if key in knowledge or key in expected})
+        if facts["streams"] != STREAM_VERSION:
+            raise PolicyFileError(f"{saved}random numbers are others")
+        if key is not None:
+            raise PolicyFileError(f"{saved}agent {policy.spec.name} has another '{key}'")
+        policy.t, policy._learnt, _ = facts["rounds"]
+        if policy.left is not None:
+            policy.left[:] = facts["left"]
+        policy._reminded = True  # what the agent computed for its last choice was scratch
+        notes = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
+        for t, arm, *own in zip(arrays["waiting/t"].tolist(), arrays["waiting/arm"].tolist(), *notes, strict=True):
+            policy._waiting[t] = _Waiting(tuple(arm) if isinstance(arm, list) else arm, own)
+        return policy
+
+    def _copied(self, streams: Streams | None = None) -> tuple[dict[str, Any], Any]:
+        """What the agent knows, and a new one that knows the same.
+
+        Raises:
+            PolicyFileError: The agent keeps something that is neither an array nor a number.
+        """
+        knowledge, new = take(self._agent, public=self.spec.built_in), self._new_agent(streams=streams)
+        put(knowledge, new)
+        if (path := difference(knowledge, take(new, public=self.spec.built_in))) is not None:
+            raise PolicyFileError(
+                f"agent {self.spec.label} cannot be saved or copied: a new one has no room for its '{path}' "
+                f"({type(knowledge.get(path)).__name__}). Keep what it learns in arrays"
+            )
+        return knowledge, new
+
+    def _new_agent(self, problem: Problem | None = None, streams: Streams | None = None) -> Any:
+        """An agent that knows nothing yet.
+
+        Those of the package get the horizon only where they need it: more visitors may come.
+        """
+        problem, streams = problem or self.problem, streams or Streams(self.seed, MIN_LANES)
+        if not self.spec.built_in:
+            return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
+        try:
+            return build_for(self.spec, problem_for(self.spec, problem, None), streams)
+        except UnsupportedProblem as error:
+            if self.horizon is not None:
+                return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
+            if "horizon" in str(error):
+                raise UnsupportedProblem(f"{error}, or say how many rounds you expect, with horizon=") from None
+            raise

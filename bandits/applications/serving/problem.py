@@ -1,0 +1,104 @@
+"""What is known of the arms in a service: a `Problem` without anything that only a simulation has."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter, UnsupportedProblem
+from ...problem import lists_of
+from ...protocol import Context, Problem
+from ...registry import lookup
+from ...simulation.specs import Spec, plain
+
+__all__ = ["check", "described", "of_known_noise", "problem_of"]
+
+# the fields of a problem that a policy keeps, beside the context
+_ARRAYS = ("noise_sd", "observation_sd", "arm_values", "looks", "prices", "budgets")
+_FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists", "arm_groups", *_ARRAYS)
+
+
+def described(problem: Problem) -> dict[str, Any]:
+    """The problem as plain data, with the features of one replication."""
+    facts = {name: plain(getattr(problem, name)) for name in _FIELDS}
+    if problem.context is None:
+        return facts
+    context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
+    if context["features"] is not None:
+        context["features"] = context["features"][..., :1]
+    return facts | {"context": plain(context)}
+
+
+def problem_of(facts: Mapping[str, Any]) -> Problem:
+    """Read back what `described` returned."""
+    fields = {name: _from_json(name, value) for name, value in facts.items() if name != "context"}
+    if fields.get("lists") is not None:
+        fields["lists"] = lists_of(fields["lists"], fields["n_arms"], fields["n_places"])
+    context = facts.get("context")
+    if context is not None:
+        fields["context"] = Context(**{name: _from_json(name, value) for name, value in context.items()})
+    return Problem(**fields)
+
+
+def _from_json(name: str, value: Any) -> Any:
+    """A field of a problem or a context: a list becomes an array, or else an interval."""
+    if not isinstance(value, list) or name == "lists":
+        return value
+    if name == "arm_groups":
+        return np.array(value, dtype=np.int64)
+    return np.array(value, dtype=np.float64) if name in (*_ARRAYS, "features") else tuple(value)
+
+
+def check(agent: Spec, problem: Problem) -> None:
+    """Refuse what cannot work in a service."""
+    if not isinstance(problem, Problem):
+        raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem!r}")
+    can = lookup("agent", agent.name).abilities
+    if problem.episode is not None:
+        raise UnsupportedProblem(f"agent {agent.label}: a service has visitors who come one by one, and no episodes")
+    if problem.n_learners is not None or can.plays_population:
+        raise UnsupportedProblem(f"agent {agent.label}: a service has one learner, and not a population")
+    if problem.box is not None or can.chooses_points:
+        raise UnsupportedProblem(f"agent {agent.label}: a service shows arms, and this looks for a point")
+    if can.is_oracle:
+        raise UnsupportedProblem(f"agent {agent.label}: in a service, nobody can tell it which arm is the best")
+    if problem.budgets is not None and can.learns_own_choices:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: learns only from arms that it chose, and a spent budget chooses for it: play "
+            "thompson_lp"
+        )
+    if problem.absent is not None:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a service says of each visitor which arms are away, with act(absent=...): leave "
+            "absent out of the problem"
+        )
+    if problem.n_arms < 1:
+        raise BadParameter(f"a problem has at least 1 arm, got n_arms={problem.n_arms}")
+    n, places = problem.n_arms, problem.n_places
+    if places is not None and not 1 <= places <= n:
+        raise BadParameter(f"n_places must be from 1 to the {n} arms there are, got {places}")
+    if problem.lists is not None:
+        try:
+            longest = lists_of(problem.lists, n).shape[1]
+        except ValueError as error:
+            raise BadParameter(str(error)) from None
+        if places is None or longest > places:
+            raise BadParameter(f"lists name up to {longest} arms: say n_places={longest}, got {places}")
+    for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (places,))):
+        if (value := getattr(problem, name)) is not None and np.shape(value) != shape:
+            raise BadParameter(f"{name} has the shape {shape} for {n} arms, got {np.shape(value)}")
+    for name in ("arm_values", "arm_groups", "prices"):
+        if (value := getattr(problem, name)) is not None and len(value) != n:
+            raise BadParameter(f"{name} has an entry for each of {n} arms, got {len(value)}")
+    if problem.reward_range is not None and not problem.reward_range[0] <= problem.reward_range[1]:
+        low, high = problem.reward_range
+        raise BadParameter(f"reward_range goes from the lowest reward to the highest, got {low:g} to {high:g}")
+
+
+def of_known_noise(problem: Problem) -> Problem:
+    """The problem for agents that learn the noise level today: version 0.1.0 took half the width of the interval."""
+    low, high = problem.reward_range or (0.0, 1.0)
+    return dataclasses.replace(problem, noise_sd=np.full(problem.n_arms, 0.5 * (high - low)))

@@ -1,0 +1,80 @@
+"""What a setting can be: numbers of an interval, or some values."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from numbers import Integral, Real
+from typing import Any
+
+from ...errors import BadParameter
+
+__all__ = ["Range", "ranges_of"]
+
+WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
+
+
+@dataclass(frozen=True)
+class Range:
+    """The values of one setting. Optimisers see a share of it, from 0 to 1.
+
+    Attributes:
+        low: Lowest number.
+        high: Highest number.
+        whole: Whether only whole numbers count.
+        values: The values, if they are no interval.
+    """
+
+    low: float = 0.0
+    high: float = 0.0
+    whole: bool = False
+    values: tuple[Any, ...] = ()
+
+    @property
+    def by_powers(self) -> bool:
+        """Whether 0.001 is as far from 0.01 as 0.01 from 0.1."""
+        return not self.values and self.low > 0 and self.high >= WIDE * self.low
+
+    def at(self, share: float) -> Any:
+        """The value at a share of the range."""
+        if self.values:
+            return self.values[min(int(share * len(self.values)), len(self.values) - 1)]
+        low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
+        value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
+        value = min(max(value, self.low), self.high)
+        return round(value) if self.whole else float(f"{value:.6g}")
+
+    def __str__(self) -> str:
+        if self.values:
+            return ", ".join(map(str, self.values))
+        return f"{self.low:g} to {self.high:g}{', by powers of ten' if self.by_powers else ''}"
+
+
+def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
+    """Ranges from ``{"lr": (1e-4, 0.1), "depth": (2, 8), "optimiser": ["adam", "sgd"]}``.
+
+    Raises:
+        BadParameter: One is neither an interval nor a list of values.
+    """
+    if not settings:
+        raise BadParameter("there is nothing to search: say what each setting can be, such as lr=0.0001..0.1")
+    return {name: _range(name, values) for name, values in settings.items()}
+
+
+def _range(name: str, values: Any) -> Range:
+    if isinstance(values, list) and len(values) > 1:
+        return Range(values=tuple(values))
+    if isinstance(values, tuple) and len(values) == 2 and all(map(_is_number, values)) and values[0] < values[1]:
+        return Range(float(values[0]), float(values[1]), whole=all(isinstance(end, Integral) for end in values))
+    raise BadParameter(
+        f"{name} must be an interval such as 0.0001..0.1, or a list such as [2,4,8], got {_shown(values)}"
+    )
+
+
+def _is_number(value: Any) -> bool:
+    return isinstance(value, Real) and not isinstance(value, bool) and math.isfinite(value)
+
+
+def _shown(values: Any) -> str:
+    return "..".join(map(str, values)) if isinstance(values, Sequence) and not isinstance(values, str) else str(values)

@@ -1,0 +1,51 @@
+"""How the time of a round grows with the number of arms: it should grow no faster than the arms do."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from ..._text.tables import print_table
+from ...simulation.specs import agent, environment
+from .rounds import median_nanoseconds, one_batch
+
+__all__ = ["measure_arms", "print_arms_bench"]
+
+_USUAL = ("ucb1", "kl_ucb", "bayes_ucb", "thompson_beta", "imed", "moss")
+_ARMS = (250, 1000, 4000)
+_BATCH = 4
+
+
+def measure_arms(only: Sequence[str] = (), *, arms: Sequence[int] = _ARMS, repeats: int = 5) -> list[dict[str, Any]]:
+    """Measure agents on Bernoulli arms, in 2 rounds for each arm and 200 more.
+
+    Returns:
+        One record for each agent and number of arms: agent, arms, us_per_round, repeats.
+
+    Raises:
+        UnknownName: ``only`` names no agent.
+    """
+    return [
+        {"agent": name, "arms": n_arms, "us_per_round": _microseconds(name, n_arms, repeats), "repeats": repeats}
+        for name in only or _USUAL
+        for n_arms in arms
+    ]
+
+
+def _microseconds(name: str, n_arms: int, repeats: int) -> float:
+    arms = environment("bernoulli", means=np.linspace(0.01, 0.2, n_arms).tolist())
+    (nanoseconds,) = median_nanoseconds([one_batch(arms, agent(name), _BATCH, 2 * n_arms + 200)], repeats)
+    return round(nanoseconds / 1000, 3)
+
+
+def print_arms_bench(rows: Sequence[dict[str, Any]]) -> None:
+    """A line for each agent, a column for each number of arms."""
+    arms = list(dict.fromkeys(row["arms"] for row in rows))
+    times = {(row["agent"], row["arms"]): row["us_per_round"] for row in rows}
+    body = [[name, *(f"{times[name, n]:.2f}" for n in arms)] for name in dict.fromkeys(row["agent"] for row in rows)]
+    columns = ["agent", *(f"{n:,} arms" for n in arms)]
+    print_table(
+        "Microseconds per round of one replication, with the environment", columns, body, right=range(1, len(columns))
+    )

@@ -1,0 +1,137 @@
+"""Measure the engine on this machine: nanoseconds per run-step beside the floor, the cost of the random numbers alone.
+
+Every workload is played as a long run plays it, with its environment and 200 checkpoints. Loop and floor take turns,
+CPU time counts, and the median of the repeats is reported. Quote the ratio: it travels between machines better than
+nanoseconds do.
+"""
+
+from __future__ import annotations
+
+import statistics
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from ..._text.tables import print_table
+from ...errors import UnknownName, did_you_mean
+from ...numerics.philox import NORMAL_SERIES, UNIFORM_SERIES
+from ...numerics.streams import Streams, fill_normal_series, fill_uniform_series
+from ...simulation.experiment import Experiment
+from ...simulation.job import SimulationJob
+from ...simulation.specs import Spec
+from .workloads import MANY_ARMS, WORKLOADS, Workload
+
+__all__ = ["measure", "median_nanoseconds", "one_batch", "print_bench"]
+
+Work = tuple[Callable[[], Any], int]  # what to time, and how many run-steps it is
+
+_FLOOR_ROUNDS = 1024
+_FEW = 8  # replications of a first try: what a round costs whatever their number counts most there
+
+
+def measure(
+    only: Sequence[str] = (), *, replications: int = 1000, horizon: int = 10_000, repeats: int = 5
+) -> list[dict[str, Any]]:
+    """Measure workloads.
+
+    Returns:
+        One record each: workload, what, ns_per_run_step, floor_ns, ratio, ns_of_few (per run-step, of a batch of 8
+        replications), ns_of_many_arms (of 100 arms and a tenth of the batch; None if not measured), batch, horizon,
+        repeats.
+
+    Raises:
+        UnknownName: ``only`` names no workload.
+    """
+    names = {workload.name for workload in WORKLOADS}
+    for name in only:
+        if name not in names:
+            raise UnknownName(
+                f"there is no workload '{name}'.{did_you_mean(name, names)} Choose from: {', '.join(sorted(names))}"
+            )
+    chosen = [workload for workload in WORKLOADS if not only or workload.name in only]
+    return [_measure(workload, replications, horizon, repeats) for workload in chosen]
+
+
+def _measure(workload: Workload, replications: int, horizon: int, repeats: int) -> dict[str, Any]:
+    n_learners = workload.environment.parameters.get("n_learners", 1)
+    if n_learners > 1:
+        replications = max(2, min(64, replications // 4))  # what the engine takes for a batch
+    works = {
+        "ns_per_run_step": one_batch(workload.environment, workload.agent, replications, horizon),
+        "floor_ns": _floor(workload, replications * n_learners),
+        "ns_of_few": one_batch(workload.environment, workload.agent, _FEW, horizon),
+    }
+    if workload.with_many_arms is not None:
+        tenth = max(2, replications // 10)
+        works["ns_of_many_arms"] = one_batch(workload.with_many_arms, workload.agent, tenth, horizon)
+    ns = dict(zip(works, median_nanoseconds([*works.values()], repeats), strict=True))
+    return {
+        "workload": workload.name,
+        "what": workload.what,
+        "ns_of_many_arms": None,
+        **ns,
+        "ratio": round(ns["ns_per_run_step"] / ns["floor_ns"], 3),
+        "batch": replications,
+        "horizon": horizon,
+        "repeats": repeats,
+    }
+
+
+def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
+    """A play of one batch, compiled already; in a population, a run-step is one learner's."""
+    experiment = Experiment(
+        name="bench", environments=[environment], agents=[agent], horizon=horizon, replications=size
+    )
+    (cell,) = experiment.cells()
+    job = SimulationJob(cell, batch=size, compiled=True)
+    job.run(0, 2)
+    return partial(job.run, 0, size), size * horizon * environment.parameters.get("n_learners", 1)
+
+
+def median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
+    """CPU time per run-step of each; they take turns, so that a busy host slows them alike."""
+    taken: list[list[float]] = [[] for _ in works]
+    for _ in range(repeats):
+        for (work, steps), nanoseconds in zip(works, taken, strict=True):
+            start = time.process_time_ns()
+            work()
+            nanoseconds.append((time.process_time_ns() - start) / steps)
+    return [round(statistics.median(nanoseconds), 3) for nanoseconds in taken]
+
+
+def _floor(workload: Workload, size: int) -> Work:
+    """What draws the numbers of `_FLOOR_ROUNDS` rounds, as fast as the generator fills arrays."""
+    key = Streams(0, size).reward.key
+    block = np.empty((16, size))
+
+    def draw() -> None:
+        for t in range(0, _FLOOR_ROUNDS, 16):
+            for _ in range(workload.normals):
+                fill_normal_series(block, key, t, NORMAL_SERIES)
+            for _ in range(workload.uniforms):
+                fill_uniform_series(block, key, t, UNIFORM_SERIES)
+
+    draw()
+    return draw, size * _FLOOR_ROUNDS
+
+
+def print_bench(rows: Sequence[dict[str, Any]]) -> None:
+    """Nanoseconds per run-step beside the floor."""
+    columns = {  # field, heading and digits
+        "ns_per_run_step": ("ns", 1),
+        "floor_ns": ("floor", 1),
+        "ratio": ("ratio", 1),
+        "batch": ("batch", 0),
+        "ns_of_few": (f"ns, batch of {_FEW}", 0),
+        "ns_of_many_arms": (f"ns, K = {MANY_ARMS}", 0),
+    }
+    body = [
+        [row["workload"], row["what"]]
+        + ["" if row[name] is None else f"{row[name]:.{digits}f}" for name, (_, digits) in columns.items()]
+        for row in rows
+    ]
+    title = "CPU time per run-step, with environment and 200 checkpoints; the floor is its random numbers alone"
+    print_table(title, ["workload", "what", *(heading for heading, _ in columns.values())], body, right=range(2, 8))

@@ -1,0 +1,81 @@
+"""The workloads of ``bandits bench``: an agent on an environment, and the random numbers that their round needs."""
+
+from __future__ import annotations
+
+import math
+import statistics
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import numpy as np
+
+from ...simulation.specs import Spec, agent, environment
+
+__all__ = ["MANY_ARMS", "WORKLOADS", "Workload"]
+
+MANY_ARMS = 100
+
+
+@dataclass(frozen=True)
+class Workload:
+    """One line of the bench.
+
+    Attributes:
+        name: Short name.
+        what: One line.
+        agent, environment: The cell to play.
+        with_many_arms: The same environment with `MANY_ARMS`; None where it has a matrix for ten.
+        normals, uniforms: Random numbers that one run-step needs: the floor.
+    """
+
+    name: str
+    what: str
+    agent: Spec
+    environment: Spec
+    with_many_arms: Spec | None = None
+    normals: int = 0
+    uniforms: int = 0
+
+
+def _even(low: float, high: float, n_arms: int = 10) -> list[float]:
+    return [float(value) for value in np.linspace(low, high, n_arms)]
+
+
+def _both(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
+    return with_arms(n_arms), with_arms(MANY_ARMS)
+
+
+def _noise(i: int, j: int) -> float:
+    """With which arm i shows arm j: the variances are the hundred quantiles of exp(N(0, 1/2)), scattered."""
+    return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
+
+
+def _side_observations(percent: int) -> Spec:
+    """Ten arms, each of which shows itself and so many of the others."""
+    sigma = [
+        [_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
+        for i in range(10)
+    ]
+    return environment("gaussian_side_observations", means=_even(0.0, 0.9), sigma=sigma)
+
+
+_GAUSSIAN = _both(lambda n: environment("gaussian", means=_even(0.0, 0.9, n), sd=_even(0.8, 1.2, n)))
+_BERNOULLI = _both(lambda n: environment("bernoulli", means=_even(0.1, 0.6, n)))
+_LINEAR = _both(lambda n: environment("linear", n_arms=n, n_features=10))
+_POPULATION = _both(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
+_SPARSE = _side_observations(30)  # so that the program has something to solve
+
+WORKLOADS = (
+    Workload("W1", "Gaussian UCB1, K = 10", agent("ucb1"), *_GAUSSIAN, normals=1),
+    Workload("W2", "Bernoulli Thompson (Beta), K = 10", agent("thompson_beta"), *_BERNOULLI, normals=20, uniforms=21),
+    Workload("W2b", "Gaussian Thompson, K = 10", agent("thompson_gaussian"), *_GAUSSIAN, normals=11),
+    Workload("W3", "Pooled UCB, all K = 10 arms observed", agent("pooled_ucb"), _side_observations(100), normals=10),
+    Workload("W4", "LP tracking, always solving, K = 10", agent("lp_tracking", always_solve=True), _SPARSE, normals=10),
+    Workload("W4b", "LP tracking as in the package, K = 10", agent("lp_tracking"), _SPARSE, normals=10),
+    Workload("W5", "24 learners alone, K = 40", agent("isolated_ucb"), *_POPULATION, uniforms=1),
+    Workload("W5b", "24 learners who gossip, K = 40", agent("gosine_context_unaware"), *_POPULATION, uniforms=1),
+    Workload("W6", "LinUCB, K = 10, 10 fresh features each", agent("linucb"), *_LINEAR, normals=101),
+    Workload("W7", "Bernoulli KL-UCB, K = 10", agent("kl_ucb"), *_BERNOULLI, uniforms=1),
+    Workload("W7b", "Bernoulli Bayes-UCB, K = 10", agent("bayes_ucb"), *_BERNOULLI, uniforms=1),
+    Workload("numpy", "Gaussian UCB1 in plain NumPy, K = 10", agent("ucb1_numpy"), *_GAUSSIAN, normals=1),
+)

@@ -1,0 +1,1 @@
+"""Input and output: run folders, users' tables and plug-in files."""

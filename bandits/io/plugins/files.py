@@ -1,0 +1,173 @@
+"""Plug-in files: Python that registers agents, environments or experiments, named with ``--plugin`` or `load_plugin`.
+
+A plug-in runs once for each state of its text and of the local modules that it imports. All of them are kept as they
+were read, so that a worker without our disk can load the plug-in, too.
+"""
+
+from __future__ import annotations
+
+import atexit
+import hashlib
+import importlib.util
+import os
+import platform
+import re
+import shutil
+import sys
+import tempfile
+import traceback
+from collections.abc import Sequence
+from contextlib import redirect_stdout, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+
+from ...errors import PluginError, in_one_line
+from ...registry import PLUGIN_MODULE
+from .sources import Source, local_sources
+
+__all__ = ["Plugin", "load_plugin", "make_importable", "plugins", "remove_copies"]
+
+# Machines may share a temporary folder, and none knows the processes of another.
+_COPIES = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdigest()[:8]}-"
+
+
+@dataclass(frozen=True)
+class Plugin:
+    """A plug-in file with the local modules that it imports, as they were read.
+
+    Attributes:
+        sources: The file itself first, then the modules.
+    """
+
+    sources: tuple[Source, ...]
+
+    @property
+    def path(self) -> str:
+        """Where the file lies."""
+        return self.sources[0].path
+
+    @property
+    def module(self) -> str:
+        """Name of the module that it becomes: another one after an edit."""
+        location = hashlib.sha256(self.path.encode()).hexdigest()[:8]
+        state = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
+        return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{location}_{state}")
+
+
+_plugins: dict[str, Plugin] = {}  # by path: an edited file replaces its former text
+_texts: dict[str, bytes] = {}  # local modules by path, as they were last imported
+
+
+def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
+    """Load a plug-in file, once per content, so that it registers what it defines.
+
+    Raises:
+        PluginError: The file does not exist, cannot be read, or raised while it was loaded.
+    """
+    if not isinstance(plugin, Plugin):
+        plugin = _read(Path(plugin))
+    name = plugin.module
+    if name in sys.modules and _plugins.get(plugin.path) == plugin:
+        return sys.modules[name]
+    folder = make_importable(plugin.sources) or plugin.sources[0].folder
+    spec = importlib.util.spec_from_file_location(name, Path(folder, plugin.sources[0].name))
+    if spec is None or spec.loader is None:
+        raise PluginError(f"{plugin.path} is not a Python file: a plug-in ends in .py")
+    _forget_edited(plugin)
+    module = importlib.util.module_from_spec(spec)
+    sys.modules[name] = module
+    try:
+        with redirect_stdout(sys.stderr):  # what a plug-in prints is no result
+            spec.loader.exec_module(module)
+    except BaseException as error:
+        del sys.modules[name]
+        if isinstance(error, KeyboardInterrupt):
+            raise
+        raise PluginError(f"the plug-in {plugin.path} failed to load: {_where(error, plugin.path)}") from error
+    _plugins[plugin.path] = plugin
+    return module
+
+
+def plugins() -> tuple[Plugin, ...]:
+    """The plug-in files loaded so far."""
+    return tuple(_plugins.values())
+
+
+def _read(path: Path) -> Plugin:
+    file = path.resolve()
+    _import_from(file.parent)  # a plug-in may import the files that lie beside it
+    importlib.invalidate_caches()  # some may be new
+    try:
+        return Plugin(local_sources(file))
+    except OSError as error:
+        raise PluginError(f"cannot read the plug-in {path}: {error.strerror or error}") from error
+
+
+def _import_from(folder: str | Path) -> None:
+    if str(folder) not in sys.path:
+        sys.path.append(str(folder))
+
+
+def make_importable(sources: Sequence[Source]) -> Path | None:
+    """Let modules be imported as they were read: from where they lie, or else from a copy.
+
+    Returns:
+        The folder of the copy; None where none was needed.
+    """
+    if all(_is_here(source) for source in sources):
+        for source in sources:
+            _import_from(source.folder)
+        return None
+    remove_copies()
+    folder = Path(tempfile.mkdtemp(prefix=f"{_COPIES}{os.getpid()}-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    for source in sources:
+        copy = folder / source.name
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_bytes(source.text)
+    sys.path.insert(0, str(folder))
+    return folder
+
+
+def remove_copies(ended: int | None = None) -> None:
+    """Remove the copies of processes that were killed, as workers are; ``ended`` is one that is known to be gone."""
+    for folder in Path(tempfile.gettempdir()).glob(f"{_COPIES}*"):
+        with suppress(OSError, ValueError, OverflowError):  # it is another user's, or no copy
+            owner = int(folder.name.removeprefix(_COPIES).partition("-")[0])
+            if owner == ended or _has_ended(owner):
+                shutil.rmtree(folder)
+
+
+def _has_ended(process: int) -> bool:
+    try:
+        if sys.platform != "win32":  # there asking would end it
+            os.kill(process, 0)
+    except ProcessLookupError:
+        return True
+    return False
+
+
+def _is_here(source: Source) -> bool:
+    try:
+        return Path(source.path).read_bytes() == source.text
+    except OSError:
+        return False
+
+
+def _forget_edited(plugin: Plugin) -> None:
+    """Let modules be imported anew that were edited since they were imported for a plug-in."""
+    if any(_texts.get(source.path, source.text) != source.text for source in plugin.sources):
+        packages = {source.module.partition(".")[0] for source in plugin.sources}
+        for name in [name for name in sys.modules if name.partition(".")[0] in packages]:
+            del sys.modules[name]
+        for source in plugin.sources:
+            with suppress(OSError, NotImplementedError):  # Python overlooks a second edit within a second
+                Path(importlib.util.cache_from_source(source.path)).unlink()
+    _texts.update({source.path: source.text for source in plugin.sources})
+
+
+def _where(error: BaseException, path: str) -> str:
+    """One line: type and message, and the last line of the plug-in that was running."""
+    lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == path]
+    return in_one_line(error) + (f" (line {lines[-1]})" if lines else "")

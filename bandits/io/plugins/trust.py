@@ -1,0 +1,112 @@
+"""Whose code a run may load: the plug-ins that this user has run, and no others.
+
+``run.json`` names the plug-ins of a run, and may come from anybody. Each has a signature that only this user can
+make, with a secret key that never leaves the user's state folder: it says that the user has run the file at that path.
+A signature holds after an edit, but not once the file belongs to somebody else.
+"""
+
+from __future__ import annotations
+
+import hmac
+import os
+import secrets
+import shlex
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from ...errors import PluginError, RunFolderError
+from .files import load_plugin, plugins
+
+__all__ = ["load_plugins_of", "signature"]
+
+_KEY_BYTES = 32
+
+
+def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
+    """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
+
+    A plug-in that was named now stands in for a recorded one with the same file name or content.
+
+    Returns:
+        A line for each file that has changed since.
+
+    Raises:
+        PluginError: A plug-in is gone, or not this user's.
+        RunFolderError: The list of plug-ins in run.json is malformed.
+    """
+    try:
+        recorded = (facts.get("resumed") or [facts])[-1]["plugins"]
+        files = [file for plugin in recorded for file in (plugin, *plugin.get("imports", ()))]
+        hashes = {str(file["path"]): str(file["sha256"]) for file in files}
+    except (KeyError, TypeError, AttributeError) as error:
+        raise RunFolderError(f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins") from error
+    named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
+    elsewhere = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
+    for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
+        if Path(path).name not in elsewhere and hashes[path] not in elsewhere.values():
+            _check_ours(path, path in named or _is_signed(path, signed), run_path)
+            load_plugin(path)
+    remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
+    return [f"{name} {remark}" for name in _changed(hashes)]
+
+
+def _check_ours(path: str, trusted: bool, run_path: str) -> None:
+    if not Path(path).is_file():
+        raise PluginError(f"the run used the plug-in {path}, which no longer exists: pass it with --plugin")
+    if not trusted:
+        raise PluginError(
+            f"{run_path} needs the plug-in {path}, which you have not run before: read it, then allow it "
+            f"with --plugin {shlex.quote(path)}"
+        )
+
+
+def _changed(hashes: Mapping[str, str]) -> Iterator[str]:
+    """Names of the files that have another hash now, wherever they lie."""
+    now = {source.path: source.sha256 for plugin in plugins() for source in plugin.sources}
+    for path, sha256 in hashes.items():
+        if now.get(path, sha256) != sha256 or sha256 not in now.values():
+            yield Path(path).name
+
+
+def signature(path: str) -> str | None:
+    """The signature of a plug-in that runs here; None where no key can be kept."""
+    try:
+        message = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
+        return hmac.digest(_key(), message, "sha256").hex()
+    except (OSError, RuntimeError):  # a home that is missing or cannot be written: plug-ins must be named each time
+        return None
+
+
+def _is_signed(path: str, recorded: object) -> bool:
+    """Whether a recorded signature is this user's, for this file."""
+    expected = signature(path)
+    return expected is not None and hmac.compare_digest(expected.encode(), str(recorded).encode())
+
+
+def _key() -> bytes:
+    """The user's key, made on first use; whoever comes first makes it for all."""
+    path = _state_folder() / "key"
+    with suppress(FileNotFoundError):
+        if len(key := path.read_bytes()) == _KEY_BYTES:
+            return key
+        path.unlink()  # cut short when the power failed
+    path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+    fresh = path.with_name(f".key-{secrets.token_hex(8)}")
+    try:
+        fresh.touch(0o600, exist_ok=False)
+        fresh.write_bytes(secrets.token_bytes(_KEY_BYTES))
+        with suppress(FileExistsError):
+            os.link(fresh, path)
+    finally:
+        fresh.unlink(missing_ok=True)
+    return path.read_bytes()
+
+
+def _state_folder() -> Path:
+    """Where programs keep what belongs to a user and is neither a setting nor a cache."""
+    if sys.platform == "win32":
+        return Path(os.environ.get("LOCALAPPDATA") or Path.home() / "AppData/Local") / "bandits"
+    return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / "bandits"

@@ -1,0 +1,135 @@
+"""What a worker process must know of code that is not the package's: plug-in files, and what was defined without one.
+
+A notebook, a script or a module of its own may register an agent. No worker finds that by its name, so definitions
+travel themselves, and are made in a worker when they are asked for.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pickle
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...errors import UnknownName, in_one_line
+from ...registry import PLUGIN_MODULE, Entry, Kind, offer, registered
+from .files import Plugin, load_plugin, make_importable, plugins
+from .sources import Source, is_installed, loaded_modules
+
+__all__ = ["NOTHING", "UserCode", "definitions", "user_code"]
+
+
+@dataclass(frozen=True)
+class Definition:
+    """Something registered, on its way to another process.
+
+    Attributes:
+        kind, name: What it is registered as.
+        data: The pickled entry; empty if it cannot be pickled.
+        why_not: Why it cannot be pickled.
+    """
+
+    kind: Kind
+    name: str
+    data: bytes
+    why_not: str = ""
+
+    def make(self) -> Entry:
+        """The entry, in the process that it was brought to.
+
+        Raises:
+            UnknownName: It could not be brought.
+        """
+        if self.why_not:
+            raise UnknownName(
+                f"the {self.kind} '{self.name}' cannot be sent to another process ({self.why_not}): define it in a "
+                "file that you load with --plugin or load_plugin, or use simulate, which needs no other process"
+            )
+        entry: Entry = pickle.loads(self.data)
+        return entry
+
+
+@dataclass(frozen=True)
+class UserCode:
+    """Code that is not the package's, as a worker gets it.
+
+    Attributes:
+        plugins: Plug-in files.
+        definitions: What was registered without one.
+        modules: Local modules that definitions may need.
+        folder: The current folder, where relative names of files begin.
+    """
+
+    plugins: tuple[Plugin, ...] = ()
+    definitions: tuple[Definition, ...] = ()
+    modules: tuple[Source, ...] = ()
+    folder: str = "."
+
+    def __bool__(self) -> bool:
+        """Whether there is any."""
+        return bool(self.plugins or self.definitions)
+
+    @property
+    def travels(self) -> bool:
+        """Whether another process can have all of it."""
+        return not any(definition.why_not for definition in self.definitions)
+
+    @property
+    def state(self) -> str:
+        """Hash of it; empty where there is none."""
+        parts = [plugin.module for plugin in self.plugins] + [repr(definition) for definition in self.definitions]
+        return hashlib.sha256("".join(parts).encode()).hexdigest() if parts else ""
+
+    def load(self) -> None:
+        """Make it known in this process; done once for the same code.
+
+        Raises:
+            PluginError: A plug-in does not load here.
+        """
+        global _loaded
+        if self == _loaded:
+            return
+        with suppress(OSError):  # on another machine
+            os.chdir(self.folder)
+        for plugin in self.plugins:
+            load_plugin(plugin)
+        make_importable(self.modules)
+        known = {(entry.kind, entry.name) for entry in registered()}  # a pool runs the script that defines them, too
+        for definition in self.definitions:
+            if definition.data or (definition.kind, definition.name) not in known:
+                offer(definition.kind, definition.name, definition.make)
+        _loaded = self
+
+
+NOTHING = UserCode()
+_loaded = NOTHING
+
+
+def user_code() -> UserCode:
+    """What this process knows beyond the package, for its workers."""
+    defined = tuple(_packed(entry) for entry in definitions())
+    return UserCode(plugins(), defined, loaded_modules() if defined else (), str(Path.cwd()))
+
+
+def definitions() -> list[Entry]:
+    """What was registered by neither the package, nor an installed one, nor a plug-in file or what it imports."""
+    imported = {source.module for plugin in plugins() for source in plugin.sources}
+    return [
+        entry
+        for entry in registered()
+        if entry.kind != "experiment"
+        and not entry.origin.startswith(("bandits.", PLUGIN_MODULE))
+        and entry.origin not in imported
+        and not is_installed(entry.origin)
+    ]
+
+
+def _packed(entry: Entry) -> Definition:
+    import cloudpickle
+
+    try:
+        return Definition(entry.kind, entry.name, cloudpickle.dumps(entry))
+    except Exception as error:  # whatever the objects make of it that the definition refers to
+        return Definition(entry.kind, entry.name, b"", in_one_line(error, 120))

@@ -1,0 +1,210 @@
+"""A folder on this machine or at any URI that ``pyarrow.fs`` or ``fsspec`` knows, for one process to write to."""
+
+from __future__ import annotations
+
+import os
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+from pyarrow import fs
+
+from ...errors import RunFolderError, StoreError
+from .disk import Disk
+
+__all__ = ["Folder", "FolderInUse", "reason"]
+
+
+class FolderInUse(RunFolderError):
+    """Another process writes to the folder."""
+
+
+class Folder:
+    """Reads and writes files below a path or URI.
+
+    Args:
+        place: Path or URI of the folder.
+    """
+
+    def __init__(self, place: str | Path) -> None:
+        self.place = str(place)
+        self._fs, self._root = _resolve(self.place)
+        self._disk = Disk()
+
+    @property
+    def is_local(self) -> bool:
+        """Whether the folder lies on this machine's file system."""
+        return isinstance(self._fs, fs.LocalFileSystem)
+
+    @property
+    def path(self) -> Path:
+        """Where a local folder lies."""
+        return Path(self._root)
+
+    def make(self, below: str = "") -> bool:
+        """Make the folder, or one below it, with those that it lies in.
+
+        Returns:
+            Whether it is new: of several callers at once, one makes a local folder; elsewhere nothing tells them apart.
+        """
+        if not self.is_local:
+            self._fs.create_dir(self._path(below), recursive=True)
+            return True
+        made = False
+        for folder in reversed([self.path / below, *(self.path / below).parents]):
+            made = False
+            if not folder.is_dir():
+                with suppress(FileExistsError):
+                    self._disk.make_folder(folder)
+                    made = True
+        return made
+
+    def read(self, name: str) -> bytes:
+        """Bytes of a file in the folder."""
+        self._forget_listings()
+        with self._fs.open_input_stream(self._path(name)) as stream:
+            data: bytes = stream.read()
+        return data
+
+    def write(self, name: str, data: bytes) -> None:
+        """Write a file: whole or not at all. Folders below this one are made; this one is not, if it has gone.
+
+        Raises:
+            StoreError: It cannot be written.
+        """
+        try:
+            if self.is_local:
+                for below in reversed(Path(name).parents[:-1]):
+                    if not (self.path / below).is_dir():
+                        with suppress(FileExistsError):
+                            self._disk.make_folder(self.path / below)
+                self._disk.write(self.path / name, data)
+            else:
+                self._upload(name, data)
+        except OSError as error:
+            raise self._unwritten(name, error) from error
+
+    def settle(self) -> None:
+        """Return when a power loss can take away none of the names written so far.
+
+        Raises:
+            StoreError: The disk fails.
+        """
+        try:
+            self._disk.settle()
+        except OSError as error:
+            raise self._unwritten("", error) from error
+
+    @contextmanager
+    def locked(self) -> Iterator[bool]:
+        """Keep other processes from writing, where there are locks; the lock ends with the process, however it ends.
+
+        It gives whether there are, and so whether it is sure that nobody else writes.
+
+        Raises:
+            FolderInUse: Another process is writing.
+            RunFolderError: Nobody can write there.
+        """
+        try:
+            import fcntl
+        except ImportError:  # not on Windows
+            fcntl = None  # type: ignore[assignment]  # stands for the module that is not there
+        if fcntl is None or not self.is_local:
+            yield False
+            return
+        try:
+            file = self.path.joinpath(".lock").open("a")  # "w" changes the file, which may be locked
+        except OSError as error:
+            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}") from error
+        with file:
+            alone = True
+            try:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except (BlockingIOError, PermissionError) as error:  # the latter on SMB
+                raise FolderInUse(f"another process is writing to {self.place}: wait for it, or stop it") from error
+            except OSError:  # a file system without locks
+                alone = False
+            yield alone
+
+    def is_abandoned(self) -> bool:
+        """Whether it is sure that no process holds the folder for writing; never sure of one elsewhere."""
+        try:
+            import fcntl
+
+            with self.path.joinpath(".lock").open() as file:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except (ImportError, OSError, RunFolderError):
+            return False
+        return True
+
+    def _upload(self, name: str, data: bytes) -> None:
+        parent, _, base = self._path(name).rpartition("/")
+        with suppress(OSError):  # what really keeps us from writing is said below
+            self._fs.create_dir(parent, recursive=True)
+        beside = f"{parent}/.{base}.{uuid.uuid4().hex[:8]}.tmp"
+        try:
+            with self._fs.open_output_stream(beside) as stream:
+                stream.write(data)
+            self._fs.move(beside, self._path(name))
+        except OSError:
+            with suppress(OSError):
+                self._fs.delete_file(beside)
+            raise
+
+    def _unwritten(self, name: str, error: OSError) -> StoreError:
+        if self.is_local and not self.path.is_dir():
+            return StoreError(f"{self.place} was removed while it was written to: start the run again")
+        return StoreError(f"cannot write {self._place_of(name)}: {reason(error)}")
+
+    def _place_of(self, name: str) -> str:
+        return f"{self.place}/{name}" if name else self.place
+
+    def _path(self, name: str) -> str:
+        return f"{self._root}/{name}" if name else self._root
+
+    def _forget_listings(self) -> None:
+        """See what is there now: file systems of fsspec remember what they have listed, and other processes write."""
+        if isinstance(self._fs, fs.PyFileSystem):
+            self._fs.handler.fs.invalidate_cache()
+
+    def _names(self, below: str = "") -> list[str]:
+        self._forget_listings()
+        try:
+            entries = self._fs.get_file_info(fs.FileSelector(self._path(below), allow_not_found=True))
+        except FileNotFoundError:  # somebody makes the folder at this moment
+            return []
+        return sorted(info.base_name for info in entries)
+
+    def _has(self, name: str) -> bool:
+        self._forget_listings()
+        return bool(self._fs.get_file_info(self._path(name)).type == fs.FileType.File)
+
+
+def reason(error: BaseException) -> str:
+    """The operating system's words for an error, without its numbers and paths."""
+    number = getattr(error, "errno", None)
+    return os.strerror(number) if number else str(error).split("\n")[0]
+
+
+def _resolve(location: str) -> tuple[Any, str]:
+    """File system and root path of a local path or a URI."""
+    if "://" not in location:
+        return fs.LocalFileSystem(), str(Path(location).absolute())
+    try:
+        filesystem, root = fs.FileSystem.from_uri(location)
+    except (pa.ArrowInvalid, OSError) as error:
+        try:
+            import fsspec
+        except ImportError:
+            raise RunFolderError(
+                f"cannot open {location}: {reason(error)}. Other kinds of URI need 'pip install fsspec'."
+            ) from error
+        try:
+            inner, root = fsspec.core.url_to_fs(location)
+        except (ValueError, ImportError, OSError) as cause:
+            raise RunFolderError(f"cannot open {location}: {reason(cause)}") from cause
+        filesystem = fs.PyFileSystem(fs.FSSpecHandler(inner))
+    return filesystem, str(root).rstrip("/")

@@ -1,0 +1,62 @@
+"""The outline of a log column: all that tables and curves of means need, in a hundredth of the numbers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...numerics._slopes import log_slopes
+from ...numerics.arrays import FloatArray, IntArray
+
+__all__ = ["Outline", "last_decades"]
+
+
+def last_decades(t: IntArray, decades: float = 1.0) -> NDArray[np.bool_]:
+    """Which of the recorded rounds, (C,), lie in the last decades before the horizon."""
+    late: NDArray[np.bool_] = t >= t[-1] / 10**decades
+    return late
+
+
+@dataclass(frozen=True)
+class Outline:
+    """R replications of a column with C checkpoints.
+
+    Attributes:
+        last: Values at the horizon, (R,).
+        mean: Mean at each checkpoint, then the mean growth per unit of ln t in the last decade of rounds: (C + 1,).
+        squares: Sums of the squared differences from these means, (C + 1,).
+    """
+
+    last: FloatArray
+    mean: FloatArray
+    squares: FloatArray
+
+    @classmethod
+    def of(cls, t: IntArray, values: FloatArray) -> Outline:
+        """The outline of values (R, C) at rounds t, with R >= 1."""
+        late = int(last_decades(t).argmax())
+        mean, slopes = values.mean(axis=0), log_slopes(t[late:], values[:, late:])
+        centred = values - mean
+        squares = np.append(np.einsum("rc,rc->c", centred, centred), len(slopes) * slopes.var())
+        return cls(values[:, -1].copy(), np.append(mean, slopes.mean()), squares)  # a view would keep all values
+
+    @classmethod
+    def joined(cls, outlines: Iterable[Outline], checkpoints: int) -> Outline:
+        """The outline of the replications of several, merged as by Chan, Golub and LeVeque (1983)."""
+        n, last, mean, squares = 0, [np.zeros(0)], np.zeros(checkpoints + 1), np.zeros(checkpoints + 1)
+        for outline in outlines:
+            m, shift = len(outline.last), outline.mean - mean
+            squares += outline.squares + shift**2 * (n * m / (n + m))
+            mean += shift * (m / (n + m))
+            n += m
+            last.append(outline.last)
+        return cls(np.concatenate(last), mean if n else mean + np.nan, squares)
+
+    @property
+    def sd(self) -> FloatArray:
+        """Standard deviations around the means, (C + 1,); NaN below two replications."""
+        n = len(self.last)
+        return np.sqrt(self.squares / (n - 1)) if n > 1 else np.full_like(self.squares, np.nan)

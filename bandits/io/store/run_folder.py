@@ -1,0 +1,377 @@
+"""Run folders: what an experiment leaves on disk.
+
+    results/<experiment>-<UTC time>/
+      run.json          declaration as resolved, seed, versions, machine, status, failures, timing
+      cells.parquet     one row per cell: agent, environment, parameters, bound
+      log/cell=<key>/replications-000000-001023.parquet
+      tensors/cell=<key>/replications-000000-001023.parquet    what a neural run keeps for its report
+
+Log rows are sorted by (replication, t): `replication` int32, `t` int64, `regret` and `reward` float64 (cumulative),
+and what the setting adds. A neural run has a trial in place of agent and environment, and logs `replication`, `step`,
+`metric` (text) and `value` float64. Only JSON and Parquet are ever read. The folder may be at any URI that
+``pyarrow.fs`` or ``fsspec`` knows.
+
+What is written can be relied on:
+
+- Files appear whole or not at all, on a local disk also after a power loss (`bandits.io.store.disk`), and finished
+parts
+  are never written again.
+- Every file that is read back has checksums, and a part knows its cell (`bandits.io.store.checksums`,
+  `bandits.io.store.parts`).
+- One process writes to a run. A lock says so where there are locks. Elsewhere run.json is only replaced by who knows
+  its latest content: of two writers one stops, and parts that both wrote are read once.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cached_property
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from ...errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError
+from .folders import Folder, FolderInUse, reason
+from .outline import Outline
+from .parts import UNREADABLE, Part, Rows, encode, facts_of, missing_ranges, part_name, stored_outline, without_overlaps
+from .run_json import SCHEMA_VERSION, as_run_json, read_run_json
+
+__all__ = [
+    "SCHEMA",
+    "SCHEMA_VERSION",
+    "Part",
+    "RunFolder",
+    "encode",
+    "facts_of",
+    "missing_ranges",
+    "warn_of_failures",
+    "why_empty",
+]
+
+SCHEMA = pa.schema(  # of the log of a neural run
+    [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
+)
+
+_CELL_COLUMNS = (  # of a run of agents on environments, or of trials
+    {"cell", "environment", "agent", "horizon", "bound_constants"},
+    {"cell", "trial", "trial_name", "parameters", "replications"},
+)
+
+
+class RunFolder(Folder):
+    """One run on disk, or at any URI.
+
+    Args:
+        place: Path or URI of the run folder.
+    """
+
+    def __init__(self, place: str | Path) -> None:
+        super().__init__(place)
+        self._checksummed = False
+        self._run_json: set[bytes | None] = {None}  # as this object last read it, or has written it since
+
+    @classmethod
+    def create(cls, place: str | Path | None, name: str, facts: Mapping[str, Any], cells: pa.Table) -> RunFolder:
+        """Make a new run folder; without a place, ``results/<name>-<UTC time>``.
+
+        Raises:
+            RunFolderError: The place holds something already, or cannot be written.
+        """
+        if place is not None and not str(place):
+            raise RunFolderError("the name of the run folder is empty: name one, or leave out --out")
+        for path in _fresh_places(name) if place is None else [place]:
+            folder = cls(path)
+            if folder._begin(facts, cells):
+                return folder
+        remedy = "choose another --out"
+        if folder._has("run.json"):
+            remedy += f", or continue the run there, with its own settings: bandits resume {place}"
+        raise RunFolderError(f"{place} is not empty: {remedy}")
+
+    def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
+        """Claim the folder and say what is run; False if it is somebody else's."""
+        try:
+            if not self._holds_no_run():
+                return False
+            self.make()
+            with self.locked() as alone:
+                if not self._holds_no_run() or not (self.make("log") or alone):
+                    return False
+                self.write_cells(cells)
+                try:
+                    self.write_facts(facts)  # last: a folder with a run.json is a run
+                except StoreError:
+                    if self.is_local:  # it may have been written, but not flushed
+                        with suppress(OSError):
+                            self.path.joinpath("run.json").unlink(missing_ok=True)
+                    raise
+        except FolderInUse:
+            return False
+        except (OSError, StoreError) as error:
+            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}. Choose another --out.") from error
+        return True
+
+    def _holds_no_run(self) -> bool:
+        """Whether the folder is empty, or as a start leaves it that ended before it had written run.json."""
+        there = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
+        return there <= {"log", "cells.parquet"} and not self._names("log")
+
+    @classmethod
+    def open(cls, place: str | Path) -> RunFolder:
+        """Open an existing run folder.
+
+        Raises:
+            RunFolderError: There is none, or this version cannot read it.
+        """
+        folder = cls(place)
+        folder.facts()
+        return folder
+
+    def facts(self) -> dict[str, Any]:
+        """What run.json says.
+
+        Raises:
+            RunFolderError: It is missing, of another version, or not what we wrote.
+        """
+        data, facts = read_run_json(self)
+        self._run_json, self._checksummed = {data}, facts.get("sealed") is True
+        return facts
+
+    def write_facts(self, facts: Mapping[str, Any]) -> None:
+        """Replace run.json; by then, all that was written before is safe.
+
+        Raises:
+            StoreError: It cannot be written, or another process has written to the run since this one last looked.
+        """
+        try:
+            now = self.read("run.json")
+        except (FileNotFoundError, NotADirectoryError):
+            now = None
+        except OSError as error:
+            raise self._unwritten("run.json", error) from error
+        if now not in self._run_json:
+            raise StoreError(
+                f"{self.place} was removed while it was written to: start the run again"
+                if now is None
+                else f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
+                f"is kept, and 'bandits resume {self.place}' plays what is missing"
+            )
+        self.settle()
+        data = as_run_json(facts)
+        self._run_json = {now, data}  # Ctrl-C may come before or after it is there
+        self.write("run.json", data)
+        self.settle()
+
+    def cells(self) -> pa.Table:
+        """One row per cell."""
+        try:
+            cells = self._rows("cells.parquet")
+        except UNREADABLE as error:
+            raise RunFolderError(
+                f"cannot read {self.place}/cells.parquet ({reason(error)}): 'bandits resume {self.place}' writes it "
+                "again"
+            ) from error
+        missing = min((needed - set(cells.column_names) for needed in _CELL_COLUMNS), key=len)
+        if missing:
+            raise RunFolderError(f"{self.place}/cells.parquet was not written by bandits: no column {min(missing)}")
+        return cells
+
+    def write_cells(self, cells: pa.Table) -> None:
+        """Replace cells.parquet."""
+        self.write("cells.parquet", encode(cells))
+
+    def write_part(self, cell: str, first: int, count: int, data: bytes) -> None:
+        """Write one finished part: whole or not at all."""
+        self.write(part_name("log", cell, first, count), data)
+
+    def write_tensors(self, cell: str, first: int, count: int, data: bytes) -> None:
+        """Write the tensors that belong to a part; before the part, which says that all is there."""
+        self.write(part_name("tensors", cell, first, count), data)
+
+    def tensors(self, cell: str) -> Iterator[pa.Table]:
+        """Tensors kept of the finished parts of a cell, part by part."""
+        there = set(self._names(f"tensors/cell={cell}"))
+        for part in self.unopened_parts(cell):
+            if part.path.rpartition("/")[2] in there:
+                yield self._tensors_of(part)
+
+    def _tensors_of(self, part: Part) -> pa.Table:
+        name = part.path.replace("log/", "tensors/", 1)
+        try:
+            return self._rows(name, part)
+        except UNREADABLE as error:
+            raise DamagedPart(self.place, name, reason(error)) from error
+
+    def parts(self, cell: str) -> list[Part]:
+        """Finished parts of a cell, in order of replications; a file that is not what its name says does not count."""
+        return without_overlaps(part for part in self.listed(cell) if self._opens(part))
+
+    def unopened_parts(self, cell: str) -> list[Part]:
+        """Like `parts`, but nothing is opened: `read_part` finds out which of them are damaged."""
+        return without_overlaps(self.listed(cell))
+
+    def listed(self, cell: str) -> list[Part]:
+        """Parts of a cell by their names alone, damaged and overlapping ones included, in order of replications."""
+        folder = f"log/cell={cell}"
+        named = [Part.named(folder, name) for name in self._names(folder)]
+        return sorted(part for part in named if part)
+
+    def unfit(self, cell: str) -> list[tuple[Part, str]]:
+        """Parts of a cell that should be set aside, and why; each is read whole, with the tensors that belong to it."""
+        whole, damaged = [], []
+        kept_tensors = set(self._names(f"tensors/cell={cell}"))
+        for part in self.listed(cell):
+            try:
+                self.read_part(part)
+                if part.path.rpartition("/")[2] in kept_tensors:
+                    self._tensors_of(part)
+                whole.append(part)
+            except DamagedPart as error:
+                damaged.append((part, f"is damaged ({error.reason})"))
+        needed = without_overlaps(whole)
+        return damaged + [(part, "overlaps another") for part in whole if part not in needed]
+
+    def set_aside(self, part: Part) -> str:
+        """Rename a part, so that nobody takes it for a log, pandas included, and return its new name."""
+        folder, _, name = part.path.rpartition("/")
+        aside = f"{folder}/_{name}.damaged"
+        self._fs.move(self._path(part.path), self._path(aside))
+        return aside
+
+    def remove_unfinished(self) -> None:
+        """Remove the files that a writer was killed in the middle of. Only for who is sure to hold the lock."""
+        for pattern in (".run.json.*.tmp", ".cells.parquet.*.tmp", "log/*/.*.tmp", "tensors/*/.*.tmp"):
+            for path in self.path.glob(pattern):
+                with suppress(OSError):  # they are in nobody's way
+                    path.unlink()
+
+    def logged_cells(self) -> set[str]:
+        """Keys of the cells that have a log."""
+        return {name.removeprefix("cell=") for name in self._names("log") if name.startswith("cell=")}
+
+    def dataset(self, cells: Collection[str]) -> Any:
+        """Finished parts of some cells as a `pyarrow.dataset.Dataset` with the column ``cell``; None without parts.
+
+        Raises:
+            RunFolderError: Parts overlap, and a dataset would have their rows twice.
+        """
+        from pyarrow import dataset
+
+        parts = [part for cell in sorted(cells) for part in self.unopened_parts(cell)]
+        if twice := [part.path for part in parts if part.first > part.file_first]:
+            raise RunFolderError(
+                f"{self.place}: {twice[0]} overlaps another, for two processes wrote to the run: 'bandits resume "
+                f"{self.place}' puts it in order"
+            )
+        kind = dataset.partitioning(pa.schema([("cell", pa.string())]), flavor="hive")
+        if not parts:
+            return None
+        return dataset.dataset(
+            [self._path(part.path) for part in parts],
+            format="parquet",
+            filesystem=self._fs,
+            partitioning=kind,
+            partition_base_dir=self._path("log"),
+        )
+
+    def read_part(self, part: Part, columns: Sequence[str] | None = None) -> pa.Table:
+        """Rows of one part.
+
+        Raises:
+            DamagedPart: The file is truncated, was changed, or is not what its name says.
+            NotLogged: It lacks a column.
+        """
+        try:
+            with self._fs.open_input_file(self._path(part.path)) as source:
+                rows = Rows(source, part, self._checksummed)
+                if lacking := [name for name in columns or () if name not in rows.names]:
+                    raise NotLogged(
+                        f"{self.place}/{part.path} has no column '{lacking[0]}', only {', '.join(rows.names)}"
+                    )
+                table = rows.read(columns)
+                each = None if rows.checksummed else self._rows_each.get(part.cell)
+                if each is not None and table.num_rows != each * (part.last - part.file_first + 1):
+                    raise ValueError("it has not one row for each replication and checkpoint")
+                if part.first == part.file_first:
+                    return table
+                return table.filter(pc.greater_equal(rows.read(["replication"])["replication"], part.first))
+        except UNREADABLE as error:
+            raise DamagedPart(self.place, part.path, reason(error)) from error
+
+    def outline(self, part: Part, column: str) -> Outline | None:
+        """The outline that a part holds of a column; None if `read_part` must be asked, which also names damage."""
+        if part.first > part.file_first:
+            return None
+        with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
+            return stored_outline(source, part, column)
+        return None
+
+    def _rows(self, name: str, part: Part | None = None) -> pa.Table:
+        """Rows of a file other than a log's.
+
+        The bytes go to Arrow as a file of its own: it may read on threads, and one that lets go of a Python file while
+        the interpreter shuts down, after an error that ends the command at once, aborts the process.
+        """
+        return Rows(pa.BufferReader(self.read(name)), part, self._checksummed).read()
+
+    @cached_property
+    def _rows_each(self) -> dict[str, int]:
+        """Log rows of each replication, by cell; nothing for neural runs, and where cells.parquet is lost."""
+        try:
+            cells = self.cells().to_pylist()
+        except RunFolderError:
+            return {}
+        logs = [row for row in cells if "checkpoints" in row]
+        return {row["cell"]: len(row["checkpoints"]) * (row.get("learners") or 1) for row in logs}
+
+    def _opens(self, part: Part) -> bool:
+        try:
+            with self._fs.open_input_file(self._path(part.path)) as file:
+                Rows(file, part, self._checksummed)
+        except UNREADABLE:
+            return False
+        return True
+
+
+def _fresh_places(name: str) -> Iterator[Path]:
+    stem = Path("results") / f"{name}-{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
+    yield stem
+    yield from (stem.with_name(f"{stem.name}-{n}") for n in count(2))
+
+
+_warned: set[str] = set()  # warnings that were given
+
+
+def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
+    """Name cells whose last call failed, and why, to who goes on with the tables; once, as `start` and `load` do."""
+    failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.facts()["failures"]}
+    if not failures:
+        return
+    first, folder = next(iter(failures.values()))
+    more = f", and {len(failures) - 1} more" if len(failures) > 1 else ""
+    message = (
+        f"{first['label']} failed{more}: {first['cause']}. Tables hold only what was finished before, or nothing "
+        f"(NaN). Mend the cause, then 'bandits resume {folder.place}'"
+    )
+    if message not in _warned:
+        _warned.add(message)
+        warnings.warn(message, FailureWarning, stacklevel + 1)
+
+
+def why_empty(folders: Sequence[RunFolder]) -> str:
+    """One line that says why there is nothing to look at in runs."""
+    paths = ", ".join(folder.place for folder in folders) or "the log"
+    failures = [failure for folder in folders for failure in folder.facts()["failures"]]
+    if not failures:
+        return f"{paths}: no replication is finished yet; 'bandits resume' plays what is missing"
+    first = failures[0]
+    return (
+        f"{paths}: no replication is finished, {len(failures)} task(s) failed, first {first['label']} in "
+        f"{first['cause']}; mend the cause, then 'bandits resume'"
+    )

@@ -1,0 +1,79 @@
+"""run.json: what a run was asked to do, and how it went. docs/log-schema.md lists its entries."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ...errors import RunFolderError
+from .checksums import verified, with_checksum
+from .folders import Folder, reason
+
+__all__ = ["SCHEMA_VERSION", "as_run_json", "read_run_json"]
+
+SCHEMA_VERSION = 1
+
+_FACTS = {
+    "experiment": dict, "schema": int, "streams": int, "status": str, "left_out": list, "failures": list,
+    "timing": dict, "plugins": list, "versions": dict,
+}  # fmt: skip  # a table of columns
+
+_ENTRIES = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}  # all texts
+
+
+def as_run_json(facts: Mapping[str, Any]) -> bytes:
+    """The content of run.json, with its checksum."""
+    return (json.dumps(with_checksum(facts), indent=2) + "\n").encode()
+
+
+def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
+    """The bytes of a folder's run.json, and its facts.
+
+    Raises:
+        RunFolderError: It is missing, of another version, or not what we wrote.
+    """
+    try:
+        data = folder.read("run.json")
+        facts = json.loads(data)
+    except (FileNotFoundError, NotADirectoryError) as error:
+        raise RunFolderError(f"{folder.place} is not a run folder: {_why_no_run(folder.place)}") from error
+    except (OSError, ValueError, RecursionError) as error:
+        raise RunFolderError(f"cannot read {folder.place}/run.json: {reason(error)}") from error
+    if not _is_complete(facts):
+        raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: it lacks facts")
+    if facts["schema"] != SCHEMA_VERSION:
+        raise RunFolderError(
+            f"{folder.place} has log schema {facts['schema']}, and this version reads {SCHEMA_VERSION}: "
+            f"use bandits {facts['versions'].get('bandits', 'of the time')}"
+        )
+    try:
+        return data, verified(facts)
+    except ValueError as error:
+        raise RunFolderError(
+            f"{folder.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "
+            "read as it is"
+        ) from error
+
+
+def _why_no_run(location: str) -> str:
+    """What a path is that has no run.json."""
+    path = Path(location)
+    if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
+        return "it has no run.json"
+    if path.is_dir():
+        latest = max(path.glob("*/run.json"), key=lambda file: file.stat().st_mtime)
+        return f"it holds run folders; the latest is {latest.parent}"
+    return "it is a file" if path.exists() else "there is no such folder"
+
+
+def _is_complete(facts: Any) -> bool:
+    """Whether all is there that run.json says of every run."""
+    if not isinstance(facts, dict) or not all(isinstance(facts.get(name), kind) for name, kind in _FACTS.items()):
+        return False
+    return all(
+        isinstance(entry, dict) and all(isinstance(entry.get(name), str) for name in names)
+        for key, names in _ENTRIES.items()
+        for entry in facts[key]
+    )

@@ -1,0 +1,181 @@
+"""Where a table lies among the rows of a file: below a title and notes, above a line of totals.
+
+Rows are lists of cells, as a spreadsheet shows them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from ..._text.wording import count, shortened
+from .cells import is_missing, numbers_in
+
+__all__ = ["MORE_CELLS", "Head", "head_of", "is_empty", "numbers_rows", "unique", "without_foot"]
+
+Row = Sequence[Any]
+
+MORE_CELLS = "rows have more cells than the table has columns: put cells with a comma, such as 1,250, in quotes"
+TOTALS = {
+    "total", "totals", "grand total", "sum", "summe", "gesamt", "insgesamt", "gesamtsumme", "totale", "somme", "suma",
+    "totaal", "totalt", "razem", "итого", "всего", "合計", "合计", "总计", "總計", "합계",
+}  # fmt: skip  # a list of words
+
+
+@dataclass(frozen=True)
+class Head:
+    """What stands above the data.
+
+    Attributes:
+        names: Names of the columns; empty where a column has none.
+        first: Number of the first row of data.
+        named: Whether a row has the names; else they are the numbers of the columns.
+        remarks: Which rows were left out.
+    """
+
+    names: list[str]
+    first: int
+    named: bool = True
+    remarks: tuple[str, ...] = ()
+
+
+def is_empty(cell: Any) -> bool:
+    """Whether a spreadsheet shows nothing."""
+    if hasattr(cell, "__len__"):  # a word, or a list such as a vector
+        return isinstance(cell, str) and not cell.strip()
+    return cell is None or bool(cell != cell)
+
+
+def head_of(rows: Sequence[Row]) -> Head | None:
+    """Find the names of the columns in the first rows of a file; None if there is no row."""
+    rows = [_trimmed(row) for row in rows]
+    filled = [r for r, row in enumerate(rows) if row]
+    if not filled:
+        return None
+    widths = [len(rows[r]) for r in filled]
+    width = max(widths, key=lambda cells: (widths.count(cells), cells))
+    top = next((r for r in filled if _spans(rows[r], width)), filled[0])
+    above = filled.index(top)
+    below = [rows[r] for r in filled[above + 1 :]]
+    if above and len(rows[filled[above - 1]]) == width - 1 and _is_data(rows[top], below):
+        if all(re.fullmatch(r"\d{3}", str(row[-1])) for row in (rows[top], *below)):
+            raise ValueError(MORE_CELLS)
+        above, below = above - 1, [rows[top], *below]
+        top = filled[above]
+        rows[top] = ["", *rows[top]]  # as R writes the names of rows
+    remarks = [f"left out {count(above, 'line')} above the table"] if above else []
+    if _is_data(rows[top], below):
+        return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
+    first = top + 1
+    if len(below) > 1 and (_are_units(below[0], below[1:]) or all(map(is_missing, below[0]))):
+        remarks.append(f"left out the line of units, {_shown(below[0])}")
+        first = filled[above + 1] + 1
+    names = ["" if is_empty(cell) else " ".join(str(cell).split()) for cell in rows[top]]
+    names[0] = names[0].removeprefix("# ")  # as NumPy writes them
+    return Head(names, first, remarks=tuple(remarks))
+
+
+def unique(names: Sequence[str]) -> list[str]:
+    """Names for all columns, each a different one: a, a.1, Unnamed: 2."""
+    taken: list[str] = []
+    for c, name in enumerate(names):
+        name, again = name or f"Unnamed: {c}", 0
+        while (candidate := f"{name}.{again}" if again else name) in taken:
+            again += 1
+        taken.append(candidate)
+    return taken
+
+
+def without_foot(frame: Any) -> tuple[Any, list[str]]:
+    """A frame without empty rows, and without the totals and notes below it, which the remarks name."""
+    filled = frame.notna()
+    rows = filled.any(axis=1).to_numpy().copy()
+    remarks: list[str] = []
+    for r in np.flatnonzero(rows)[:1:-1]:
+        cells = [cell for cell in frame.iloc[r].dropna() if not is_empty(cell)]
+        first = str(cells[0]).strip()
+        note = len(cells) == 1 and filled.any().sum() > 2
+        if not note and first.strip(" :").casefold() not in TOTALS:
+            break
+        rows[r] = False
+        remarks.append(f"left out the line '{shortened(first, 60)}'")
+    if rows.all():
+        return frame.reset_index(drop=True), remarks
+    frame = frame[rows].reset_index(drop=True)
+    for name in frame.columns[frame.dtypes == "float64"]:  # whole numbers, but for the rows that were left out
+        if frame[name].notna().all() and (frame[name] % 1 == 0).all():
+            frame[name] = frame[name].astype(np.int64)
+    return frame, remarks[::-1]
+
+
+def numbers_rows(column: Any) -> bool:
+    """Whether a column counts the rows from 0 or 1, as pandas and R write it."""
+    if column.dtype.kind not in "iu" or not len(column):
+        return False
+    return bool(column.iloc[0] in (0, 1) and (column.to_numpy() == np.arange(len(column)) + column.iloc[0]).all())
+
+
+def _trimmed(row: Row) -> Row:
+    """A row without the empty cells at its end."""
+    end = len(row)
+    while end and is_empty(row[end - 1]):
+        end -= 1
+    return row[:end]
+
+
+def _spans(row: Row, width: int) -> bool:
+    """Whether a row may hold the names of a table: a title has one cell, and names of groups leave gaps.
+
+    The first name is often missing, where rows are numbered.
+    """
+    empty = [c for c, cell in enumerate(row) if is_empty(cell)]
+    return len(row) >= min(width, 2) and len(row) >= 0.8 * width and (empty in ([], [0]) or len(empty) <= 0.2 * width)
+
+
+def _numeric(rows: Sequence[Row]) -> list[int]:
+    """Columns that hold numbers."""
+    width = max(map(len, rows), default=0)
+    cells = [[row[c] for row in rows if c < len(row) and not is_missing(row[c])] for c in range(width)]
+    return [c for c in range(width) if cells[c] and sum(map(_is_number, cells[c])) > 0.8 * len(cells[c])]
+
+
+def _is_number(cell: Any) -> bool:
+    return not isinstance(cell, str) or numbers_in([cell]) is not None
+
+
+def _is_data(row: Row, below: Sequence[Row]) -> bool:
+    """Whether a row is one of data, not of names. Names may be numbers, too, such as years, each a different one."""
+    numeric = _numeric(below)
+    words = [(c, cell) for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
+    cells = [str(row[c]).strip() for c in numeric if c < len(row) and not is_missing(row[c])]
+    if any(not _is_number(cell) for cell in cells):
+        return False
+    if any(cell == other[c] for c, cell in words for other in below if c < len(other)):
+        return True
+    if not cells:
+        return False
+    if len(set(cells)) < len(cells) or not all(map(str.isdecimal, cells)):
+        return True
+    first, *rest = map(int, cells)
+    counted = rest == [first + c for c in range(1, len(cells))]
+    return bool(words) and not (counted and (rest or first == 0 or first >= 1900))
+
+
+def _are_units(row: Row, below: Sequence[Row]) -> bool:
+    """Whether a row says in which units numbers are: nothing else stands in it."""
+    numeric = _numeric(below)
+    units = [row[c] for c in numeric if c < len(row) and not is_missing(row[c])]
+    others = [cell for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
+    return bool(units) and not any(map(_is_number, units)) and all(map(_in_brackets, others))
+
+
+def _in_brackets(cell: Any) -> bool:
+    return isinstance(cell, str) and cell.strip()[:1] in "([" and cell.strip()[-1:] in ")]"
+
+
+def _shown(row: Row) -> str:
+    return " ".join(f"'{cell}'" for cell in row if not is_empty(cell))

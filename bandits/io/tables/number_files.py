@@ -1,0 +1,52 @@
+"""Numbers that a user keeps in a file without names of columns, such as noise levels and means."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from ...errors import in_one_line
+from .cells import numbers_in, value_of
+from .files import content_of
+from .formats import rows_in
+
+__all__ = ["ENDINGS", "read_numbers"]
+
+# by which the command line knows a file's name from numbers
+ENDINGS = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods", ".parquet", ".feather", ".arrow", ".gz", ".zip")
+
+
+def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
+    """Rows of numbers, None for an empty cell.
+
+    Names of columns in Parquet and Feather, and an index that pandas stored, are left out; text and spreadsheets have
+    no header. Rows may differ in length; blank lines are skipped.
+
+    Raises:
+        ValueError: The file cannot be read, holds no cells, or a cell is not a number: one line that says which.
+    """
+    content = content_of(os.fspath(file))
+    try:
+        rows = rows_in(content)
+    except Exception as error:
+        raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
+    if not rows:
+        raise ValueError(f"{file} holds no numbers")
+    return [[_number(cell, f"{file}: row {r}, column {c}") for c, cell in enumerate(row, 1)] for r, row in rows]
+
+
+def _number(cell: Any, where: str) -> float | None:
+    cell = cell.strip() if isinstance(cell, str) else cell
+    if cell is None or cell == "":
+        return None
+    try:
+        return float(cell)
+    except (TypeError, ValueError):
+        numbers = numbers_in([cell]) if isinstance(cell, str) else None
+    if not numbers:
+        rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
+        raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
+    number = numbers[cell]
+    if number.unclear:
+        raise ValueError(f"{where}: {cell!r} may be {value_of(number, ','):g} or {value_of(number, '.'):g}")
+    return value_of(number, ".")

@@ -1,0 +1,217 @@
+"""A clean table, and its columns as what they are needed for: numbers, features, times or choices."""
+
+from __future__ import annotations
+
+import math
+import unicodedata
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...protocol import FloatArray, IntArray
+from .cells import is_missing, numbers_in
+from .columns import MOST_CHOICES, cleaned, is_lists, is_words
+from .times import times_in
+
+__all__ = ["Table", "as_text", "standardised"]
+
+REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
+YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false": 0.0, "f": 0.0}
+
+
+@dataclass(frozen=True, eq=False)
+class Table:
+    """A table that was read and cleaned. Its methods raise `BadParameter` for a column that is missing or unfit.
+
+    Attributes:
+        name: Name of the file, for messages.
+        frame: A pandas frame. Names of columns are texts without spaces around them; numbers are numbers.
+        remarks: What was assumed while reading, a sentence each, for people to see under a result.
+        written: Columns of numbers with a unit, as they were written.
+        empty: Names of columns without a value; the frame does not have them.
+        named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
+    """
+
+    name: str
+    frame: Any
+    remarks: tuple[str, ...] = ()
+    written: Mapping[str, Any] = field(default_factory=dict)
+    empty: tuple[str, ...] = ()
+    named: bool = True
+
+    def __len__(self) -> int:
+        return len(self.frame)
+
+    @property
+    def note(self) -> str | None:
+        """The remarks as one sentence; None if there are none."""
+        return f"{self.name}: {'; '.join(self.remarks)}." if self.remarks else None
+
+    def others(self, *names: str | None) -> list[str]:
+        """Names of all columns but these."""
+        columns = self.frame.columns
+        left_out = {name for name in names if name in columns}
+        alike = {_same(name) for name in names if name is not None and name not in left_out}
+        return [name for name in columns if name not in left_out and _same(name) not in alike]
+
+    def is_empty(self, name: str) -> bool:
+        """Whether the file has this column, but no value in it."""
+        return name not in self.frame.columns and _same(name) in map(_same, self.empty)
+
+    def find(self, name: str) -> str:
+        """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
+        if name in self.frame.columns:
+            return name
+        if self.is_empty(name):
+            raise BadParameter(f"{self.name}: column '{name}' is empty")
+        matches = [str(column) for column in self.frame.columns if _same(column) == _same(name)]
+        if len(matches) == 1:
+            return matches[0]
+        names = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
+        if not self.named:
+            raise BadParameter(
+                f"{self.name} has no column '{name}': its first line holds data, not names. Put a line of names above "
+                f"it, or call the columns by their numbers: {names}"
+            )
+        raise BadParameter(f"{self.name} has no column '{name}': it has {names}")
+
+    def column(self, name: str) -> Any:
+        """A column as it is."""
+        return self.frame[self.find(name)]
+
+    def as_written(self, name: str) -> Any:
+        """A column whose cells are names: 10 % stays a text."""
+        return self.written.get(self.find(name), self.column(name))
+
+    def numbers(
+        self, name: str, what: str = "features", *, whole: bool = False, empty: float | None = None
+    ) -> FloatArray:
+        """A column as finite numbers, 1 for yes and 0 for no.
+
+        Args:
+            name: Name of the column.
+            what: What the numbers are, for messages.
+            whole: Whether they count something: then 1,250 can only be 1250.
+            empty: What an empty cell stands for, such as 0 or NaN. None refuses it.
+        """
+        if empty is not None and self.is_empty(name):
+            return np.full(len(self), empty)
+        column, where = self.column(name), f"{self.name}: column '{name}'"
+        if is_words(column):
+            unclear = _unclear(column) if whole else None
+            decimal = None if unclear is None else "." if "," in unclear else ","
+            column = cleaned(column.to_frame("x"), decimal, "")[0]["x"]
+        if is_words(column):
+            words = column.dropna().astype(str).str.lower()
+            if not words.isin(YES).all():
+                raise BadParameter(f"{where} {_what_is_wrong(column, what)}")
+            column = column.astype(str).str.lower().map(YES)
+        try:
+            values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
+        except (TypeError, ValueError) as error:
+            raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
+        bad = np.flatnonzero(~np.isfinite(values) if empty is None else np.isinf(values))
+        if bad.size:
+            value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
+            raise BadParameter(f"{where}, row {bad[0] + 1} is {value}, expected a finite number")
+        return values if empty is None else np.where(np.isnan(values), empty, values)
+
+    def vectors(self, name: str) -> FloatArray:
+        """A column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
+        if not is_lists(column := self.column(name)):
+            return self.numbers(name)[:, None]
+        try:
+            vectors = np.array(column.tolist(), dtype=np.float64)
+        except (TypeError, ValueError):
+            vectors = np.empty(0)
+        if vectors.ndim != 2 or not np.isfinite(vectors).all():
+            raise BadParameter(
+                f"{self.name}: column '{name}' holds lists, expected as many finite numbers in every row: or leave it "
+                "out of the features"
+            )
+        return vectors
+
+    def matrix(self, names: Sequence[str], what: str = "features") -> FloatArray:
+        """Several columns as `numbers`, side by side: (n, len(names))."""
+        return np.stack([self.numbers(name, what) for name in names], axis=1)
+
+    def features(self, names: Sequence[str]) -> FloatArray:
+        """Several columns as `vectors`, side by side and `standardised`."""
+        if not names:
+            raise BadParameter(f"{self.name} has no column of numbers that describes a row, such as an embedding")
+        return standardised(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
+
+    def times(self, name: str) -> Any:
+        """A column as times of pandas; None if it holds none. `times.clock` makes features of them."""
+        try:
+            return times_in(self.column(name))
+        except ValueError as error:
+            raise BadParameter(f"{self.name}: {error}") from error
+
+    def choices(self, name: str, what: str) -> tuple[list[Any], IntArray]:
+        """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
+        column, where = self.as_written(name), f"{self.name}: column '{name}'"
+        expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
+        missing = np.flatnonzero(column.isna().to_numpy())
+        if missing.size:
+            raise BadParameter(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
+        codes, different = column.factorize()
+        if len(different) > MOST_CHOICES:
+            raise BadParameter(f"{where} holds {len(different)} different values: is it {expected}?")
+        values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
+        number = {value: k for k, value in enumerate(values)}
+        return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
+
+
+def standardised(features: FloatArray, name: str) -> FloatArray:
+    """Columns that vary, with mean 0 and standard deviation 1; sums are exact, so the same on any machine.
+
+    Raises:
+        BadParameter: None varies; ``name`` says what they are from.
+    """
+    columns = []
+    for column in features.T.tolist():
+        mean = math.fsum(column) / len(column)
+        sd = math.sqrt(math.fsum((x - mean) ** 2 for x in column) / len(column))
+        if min(column) < max(column) and sd > 0:
+            columns.append([(x - mean) / sd for x in column])
+    if not columns:
+        raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
+    return np.ascontiguousarray(np.array(columns).T)
+
+
+def as_text(cell: Any) -> str:
+    """A cell as a name: 3, not 3.0, which pandas makes of it beside an empty cell."""
+    return f"{cell:g}" if isinstance(cell, float) else str(cell)
+
+
+def _same(name: Any) -> str:
+    """What names have in common that people take for the same."""
+    text = unicodedata.normalize("NFKC", str(name)).casefold()
+    return "".join(letter for letter in text if letter.isalnum()) or text
+
+
+def _unclear(column: Any) -> str | None:
+    """A cell such as 1,250 in a column of numbers."""
+    numbers = numbers_in(cell for cell in column.unique() if isinstance(cell, str))
+    return next((cell for cell, number in (numbers or {}).items() if number.unclear), None)
+
+
+def _what_is_wrong(column: Any, what: str) -> str:
+    """Why a column of texts is not one of numbers."""
+    if unclear := _unclear(column):
+        return (
+            f"holds {unclear}: does the {'comma' if ',' in unclear else 'point'} stand before decimals, or between "
+            "thousands? Say --decimal , or --decimal . (in Python decimal=)"
+        )
+    cells = [cell for cell in column.unique() if not is_missing(cell)]
+    words = [cell for cell in cells if isinstance(cell, str) and numbers_in([cell]) is None]
+    if not words:
+        return "has decimal points and decimal commas, or several units: write all its numbers in one way"
+    if 0 < len(words) < len(cells) / 2:
+        row = int(np.flatnonzero((column == words[0]).to_numpy())[0])
+        return f"is not made of numbers; row {row + 1} is '{words[0]}'"
+    return f"is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"

@@ -1,0 +1,1 @@
+"""In-context learning with softmax attention."""

@@ -1,0 +1,1 @@
+"""Diffusion and flow models: inverse problems, image editing, stylisation and constrained sampling."""

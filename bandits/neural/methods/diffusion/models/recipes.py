@@ -1,0 +1,233 @@
+"""Small models that are trained on the spot, by name.
+
+``bandits list recipes`` names them; their settings stand in `bandits.neural.methods.diffusion.models.recipe_settings`.
+The L2 penalty of an autoencoder is the mean square of its latents. Series of ``ts_eps`` are twice as rough as real
+ones; those of ``ts_conv``, for as much CPU time, are as rough. Every recipe states what its model must reach, and a
+model that fails is not used. With other settings than the recipe's own, it is only measured.
+
+The code of a recipe, and all that its ``uses`` names, is part of the key of its weights: after any change but of
+comments and of the words in a docstring, everybody's models are trained anew.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cache
+from typing import Any
+
+import torch
+from torch import Tensor, nn
+
+from bandits.errors import BadParameter
+from bandits.neural.noise import Noise
+from bandits.neural.pipelines.schedule import Schedule, ddim_step, linear, scaled_linear, tweedie
+from bandits.neural.training.recipe import Data, Draws, held_out_gate, parts
+from bandits.neural.training.trained import code_of, kept_tensor, trained
+
+from ..styles.aggregation import together
+from . import augmentation, data, networks, prompted
+from .classifier import Classifying
+from .codec_recipes import CodecRecipe, VAERecipe
+from .data import STYLES, Digits, load_images
+from .networks import EpsMLP, EpsSeries, EpsUNet, FlowUNet
+from .prompted import Prompt, PromptedFlow
+from .recipe_settings import SETTINGS
+
+__all__ = ["RECIPES", "alphas_of", "mmd", "sample", "schedule_of"]
+
+
+def schedule_of(settings: Mapping[str, Any]) -> Schedule:
+    """The noise schedule that a noise predictor was trained for.
+
+    ``scaled_linear`` keeps a signal of 7 % at the last index, where ``linear`` keeps 0.6 %: gradients and inversions
+    through a network that errs there are amplified ten times less, which guided samplers of few steps need.
+
+    Raises:
+        BadParameter: There is no such schedule.
+    """
+    known = {"linear": linear, "scaled_linear": scaled_linear}
+    if settings["schedule"] not in known:
+        raise BadParameter(f"schedule is one of {', '.join(known)}, not {settings['schedule']!r}")
+    return known[settings["schedule"]](int(settings["times"]))
+
+
+@cache
+def alphas_of(schedule: str, times: int, dtype: torch.dtype, device: torch.device) -> Tensor:
+    """The alphas of a schedule as a tensor, made once."""
+    alphas = schedule_of({"schedule": schedule, "times": times}).alphas
+    return torch.tensor(alphas, dtype=dtype, device=device)
+
+
+def _latents_or_data(settings: Mapping[str, Any], seed: int, part: str) -> Data:
+    """Series, images or their latents, with labels where the network is told of classes."""
+    if "series" in settings:
+        from .series import load_series
+
+        return load_series(settings["series"]).train.float()
+    images: Digits = load_images(settings["data"])
+    x, labels = getattr(images, part), getattr(images, f"{part}_labels")
+    if "codec" in settings:
+        codec = trained(settings["codec"], seed, steps=settings["codec_steps"])
+        if "shift" in SETTINGS[settings["codec"]] and part == "train":
+            x = augmentation.moved_copies(x)
+        encode: Any = codec.model.encode
+        x = kept_tensor(f"latents-{settings['codec']}-{codec.facts['digest']}", x, lambda: encode(x))
+    return (x, labels.repeat(len(x) // len(labels))) if settings.get("classes") else x
+
+
+def _labels_hidden(x: Any, draws: Draws, settings: Mapping[str, Any]) -> tuple[Tensor, ...]:
+    """Data alone, or data and labels of which a share is replaced by the class that stands for an unknown one."""
+    if not settings.get("classes"):
+        return (x,)
+    x, labels = x
+    return x, labels.where(draws.uniform(len(x)) >= settings["unlabelled"], settings["classes"])
+
+
+@dataclass(frozen=True, eq=False)
+class _Eps:
+    """A noise predictor: squared error of the noise, at random times.
+
+    With ``spread``, the times of a batch are spread evenly (Kingma et al., 2021). With ``classes`` it learns from pairs
+    of images and labels; a share of the labels, ``unlabelled``, is hidden.
+    """
+
+    name: str
+    uses: tuple[Any, ...] = (
+        networks, augmentation, alphas_of, linear, scaled_linear, load_images, _latents_or_data, _labels_hidden,
+    )  # fmt: skip  # a list of names
+
+    @property
+    def settings(self) -> Mapping[str, Any]:
+        return SETTINGS[self.name]
+
+    def data(self, settings: Mapping[str, Any], seed: int) -> Data:
+        return _latents_or_data(settings, seed, "train")
+
+    def build(self, settings: Mapping[str, Any], data: Data) -> nn.Module:
+        x = parts(data)[0]
+        if settings.get("network") == "unet":
+            more = {name: settings[name] for name in ("classes", "patch") if name in settings}
+            return self._unet(x.shape[1], settings["width"], **more)
+        if settings.get("network") == "conv":
+            return EpsSeries(x.shape[1], x.shape[2], settings["width"])
+        return EpsMLP(math.prod(x.shape[1:]), settings["width"], settings["depth"])
+
+    _unet = EpsUNet
+
+    def loss(self, model: nn.Module, x: Any, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
+        x, *cond = _labels_hidden(x, draws, settings)
+        x = augmentation.moved(x, draws, settings)
+        times, spread = settings["times"], settings.get("spread")
+        t = (draws.spread(len(x)) * times).long() if spread else draws.integers(times, len(x))
+        alphas = alphas_of(settings["schedule"], times, x.dtype, x.device)[t]
+        alphas = alphas.reshape(-1, *[1] * (x.dim() - 1))
+        noise = draws.normal_like(x)
+        noisy = alphas.sqrt() * x + (1 - alphas).sqrt() * noise
+        loss: Tensor = (model(noisy, t, *cond) - noise).square().mean()
+        return loss
+
+    def finish(self, model: nn.Module, data: Data) -> None:
+        pass
+
+    def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
+        """The loss on held-out images; and how far samples are from data, where that is told cheaply.
+
+        Samples are compared with held-out images, but with the series learnt from: their laws change over time.
+        """
+        learnt = self.data(settings, seed)
+        if "series" in settings:
+            return {"mmd": self._discrepancy(model, parts(learnt)[0][::3], settings, seed)}
+        held_out = _latents_or_data(settings, seed, "test")
+        measured = {"held_out_loss": held_out_gate(self, model, learnt, held_out, settings)}
+        if self.name in _MOST_MMD:
+            measured["mmd"] = self._discrepancy(model, parts(held_out)[0], settings, seed)
+        return measured
+
+    def _discrepancy(
+        self, model: nn.Module, data: Tensor, settings: Mapping[str, Any], seed: int
+    ) -> tuple[float, float]:
+        samples = sample(model, data.shape[1:], schedule_of(settings), 200, steps=50, seed=seed)
+        return mmd(samples, data), _MOST_MMD[self.name]
+
+
+class _Flow(_Eps):
+    """A rectified flow (Liu et al., 2023): squared error of ``noise - data`` on the lines between them."""
+
+    _unet = FlowUNet
+
+    def loss(self, model: nn.Module, x: Any, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
+        x, *cond = _labels_hidden(x, draws, settings)
+        t, noise = draws.uniform(len(x)), draws.normal_like(x)
+        along = t.reshape(-1, *[1] * (x.dim() - 1))
+        loss: Tensor = (model(along * noise + (1 - along) * x, t, *cond) - (noise - x)).square().mean()
+        return loss
+
+
+class _Prompted(_Flow):
+    """A rectified flow of digits and their colours, told the digit and shown a reference.
+
+    Each image is its own reference, hidden from a share of them, as in the training of Stable Cascade (`get_conditions`
+    in train/base.py of its authors, who hide nine in ten).
+    """
+
+    uses = (*_Eps.uses, prompted, together, data)
+
+    def build(self, settings: Mapping[str, Any], data: Data) -> nn.Module:
+        shape = tuple(parts(data)[0].shape[1:])
+        return PromptedFlow(shape, **{name: settings[name] for name in ("width", "depth", "classes", "seen")})
+
+    def loss(self, model: nn.Module, x: Any, draws: Draws, settings: Mapping[str, Any]) -> Tensor:
+        latents, digits = _labels_hidden(x, draws, settings)
+        colours = torch.tensor(STYLES, device=latents.device)[draws.integers(len(STYLES), len(latents))]
+        data = torch.cat([latents.flatten(1), colours.flatten(1)], 1)
+        reference = data * (draws.uniform(len(data), 1) >= settings["hidden"])
+        t, noise = draws.uniform(len(data), 1), draws.normal_like(data)
+        missed = model(t * noise + (1 - t) * data, t[:, 0], Prompt(digits, reference)) - (noise - data)
+        digit, colour = missed.square().split([latents[0].numel(), colours[0].numel()], 1)
+        return digit.mean() + 0.2 * colour.mean()  # six of 262 numbers: by their share, colours would come last
+
+
+def sample(
+    model: nn.Module, shape: tuple[int, ...], schedule: Schedule, count: int, steps: int, seed: int = 0
+) -> Tensor:
+    """Unconditional DDIM samples: (count, *shape)."""
+    z = Noise(seed, range(count), salt=("gate",)).normal(*shape)
+    for t, earlier in schedule.steps(steps):
+        a, b = schedule.alpha(t), schedule.alpha(earlier)
+        eps = model(z, torch.full((count,), t, device=z.device))
+        z = ddim_step(tweedie(z, eps, a), eps, a, b)
+    return z
+
+
+def mmd(x: Tensor, y: Tensor) -> float:
+    """Maximum mean discrepancy (its square, unbiased) with a Gaussian kernel as wide as the median distance in ``y``.
+
+    Of two samples of one distribution it is about 0, and may be negative.
+    """
+    x, y = x.flatten(1).double(), y.flatten(1).double()
+    width = torch.cdist(y, y).square().median()
+
+    def kernel(a: Tensor, b: Tensor) -> Tensor:
+        return (-torch.cdist(a, b).square() / width).exp()
+
+    def within(a: Tensor) -> Tensor:
+        return (kernel(a, a).sum() - len(a)) / (len(a) * (len(a) - 1))
+
+    return float(within(x) + within(y) - 2 * kernel(x, y).mean())
+
+
+# when trained: lat_eps -0.002, pix_eps 0.002 and 0.003 (linear: 0.047), unet_eps -0.0002; ts_conv 0.001, its changes as
+# large as real ones; ts_eps 0.06 (scaled_linear: 0.023), its samples too rough by 2.4
+_MOST_MMD = {"lat_eps": 0.02, "pix_eps": 0.06, "unet_eps": 0.02, "ts_eps": 0.1, "ts_conv": 0.02}
+
+_ALL: tuple[Any, ...] = (
+    *map(CodecRecipe, ("ae16", "mnist_codec")), VAERecipe("vae16"),
+    *map(_Eps, (*_MOST_MMD, "mnist_latent", "mnist_pixel")), _Flow("mnist_flow"), _Prompted("prompted_flow"),
+    *map(Classifying, ("digit_classifier", "mnist_classifier", "painted_classifier", "style_classifier")),
+)  # fmt: skip  # a list of recipes
+RECIPES: dict[str, Any] = {recipe.name: recipe for recipe in _ALL}
+
+for _recipe in RECIPES.values():
+    code_of(_recipe)  # now: a file that is edited later does not change what this process has loaded

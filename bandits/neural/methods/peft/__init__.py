@@ -1,0 +1,1 @@
+"""Parameter-efficient fine-tuning (PEFT): LoRA, and meta-learning for it."""

@@ -1,0 +1,93 @@
+"""One transformer for T readers: weights that all share, and weights that each reader has alone.
+
+What adapts, and to whom, is all that the methods of `meta_lora_text` differ in:
+
+    LoRA-ML:                min over W of sum_t min over theta_t of L_t(W, theta_t)
+    standard retraining:    min over W of sum_t L_t(W)
+    then, for a new reader: min over theta of L(W, theta), with W kept
+
+W are the weights of the transformer; theta_t is an adapter of the library ``peft`` and a last layer, for reader t.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from copy import deepcopy
+from typing import Any
+
+from torch import Tensor, nn
+from torch.func import functional_call, vmap
+from torch.nn.attention import SDPBackend, sdpa_kernel
+from torch.nn.functional import binary_cross_entropy_with_logits
+from torch.optim import AdamW
+
+from bandits.neural import checks
+from bandits.neural.methods.language.encoders import Classifier, with_lora
+from bandits.neural.training.networks import descend
+
+__all__ = ["PARTS", "Readers"]
+
+PARTS = ("transformer", "adapter", "last layer")
+
+
+class Readers:
+    """T readers, each of whom says yes or no to passages.
+
+    Args:
+        transformer: A model of the library transformers, which is copied.
+        count: Number of readers T.
+        own: Which of `PARTS` each reader has alone.
+        rank: Of the adapters.
+    """
+
+    def __init__(self, transformer: Any, count: int, own: Collection[str], rank: int = 8) -> None:
+        checks.at_least("readers", count, 1)
+        body = deepcopy(transformer)
+        self._adapted = "adapter" in own
+        self._model = Classifier(with_lora(body, rank) if self._adapted else body).to(transformer.device)
+        self._model.requires_grad_(False)
+        self.own = {name: _copies(name, w, count) for name, w in self._model.named_parameters() if _part(name) in own}
+
+    def __call__(self, passages: Tensor) -> Tensor:
+        """What each reader says of passages of its own (T, N, L): logits (T, N)."""
+        with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
+            logits: Tensor = vmap(lambda own, x: functional_call(self._model, own, (x,)))(self.own, passages)
+        return logits[..., 0]
+
+    def fit(self, draw: Callable[[], tuple[Tensor, Tensor]], *, steps: int, lr: float, shared_lr: float = 0.0) -> None:
+        """Take steps of AdamW on passages and likes that ``draw`` returns, (T, N, L) and (T, N).
+
+        Args:
+            draw: Called at each step.
+            steps: Number of steps.
+            lr: Learning rate of what each reader has alone; with 0 it stays as it is.
+            shared_lr: Learning rate of what all share; with 0 it stays as it is.
+        """
+        weights = [{"params": list(self.own.values()), "lr": lr}]
+        if shared_lr:
+            shared = [w for name, w in self._model.named_parameters() if name not in self.own]
+            weights.append({"params": [w.requires_grad_() for w in shared], "lr": shared_lr})
+
+        def loss() -> Tensor:
+            passages, likes = draw()
+            return binary_cross_entropy_with_logits(self(passages), likes, reduction="none").mean(1)
+
+        descend(loss, AdamW([group for group in weights if group["params"]], weight_decay=0), steps)
+
+    def transformer(self) -> Any:
+        """The transformer that they share. Adapters and last layers are thrown away."""
+        body: Any = self._model.transformer
+        return (body.unload() if self._adapted else body).requires_grad_(False)
+
+
+def _part(name: str) -> str:
+    return "adapter" if "lora_" in name else "last layer" if name.startswith("last") else "transformer"
+
+
+def _copies(name: str, weight: Tensor, count: int) -> Tensor:
+    """A copy for each reader; adapters start from random directions of their own, drawn as ``peft`` does."""
+    copies = weight.detach().expand(count, *weight.shape).clone()
+    if "lora_A" in name:
+        for copy in copies:
+            nn.init.kaiming_uniform_(copy, a=5**0.5)
+    return copies.requires_grad_()

@@ -1,0 +1,1 @@
+"""Representation learning: contrastive (InfoNCE) and multi-task."""

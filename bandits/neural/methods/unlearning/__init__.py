@@ -1,0 +1,1 @@
+"""Machine unlearning: MinNorm-OG and its baselines."""

@@ -1,0 +1,96 @@
+"""Forget documents that an adapter of a language model has learnt.
+
+    model = with_lora(model, rank=8)    # or an adapter of your own: all weights with requires_grad are changed
+    ...                                 # train it on your documents
+    forget_documents(model, kept=[...], forgotten=[...], method="neg_grad_plus", lr=0.01, weight=0.3)
+
+`unlearning_text` says which method suits a model. The smallest adapter, zero, is the base model itself. So the simplest
+model that fits what is kept, which MinNorm-OG looks for, is the base model with as little as possible on top.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Sequence
+
+import torch
+from torch import Tensor, nn
+
+from bandits.errors import BadParameter
+from bandits.neural import checks
+from bandits.neural.methods.language.predictors import Predictor, questions
+from bandits.neural.noise import Noise
+from bandits.neural.training.networks import Networks
+
+from .methods import CLASSIFICATION, Method
+from .request import Labels, Request
+
+__all__ = ["forget_documents", "windows"]
+
+
+def windows(documents: Sequence[Sequence[int]], length: int) -> Tensor:
+    """Cut documents into passages (N, length) that overlap, so that no end is lost. Shorter documents are left out."""
+    checks.at_least("length", length, 2)
+    passages = [
+        list(document[start : start + length])
+        for document in documents
+        for start in sorted({*range(0, len(document) - length, length - 1), len(document) - length})
+        if start >= 0
+    ]
+    return torch.tensor(passages, dtype=torch.long).reshape(-1, length)
+
+
+def forget_documents(
+    model: nn.Module,
+    *,
+    kept: Sequence[Sequence[int]],
+    forgotten: Sequence[Sequence[int]],
+    method: str = "neg_grad_plus",
+    length: int = 32,
+    steps: int = 50,
+    seed: int = 0,
+    mask: int | None = None,
+    **options: float,
+) -> None:
+    """Let the weights of a model that are trained, such as those of its adapter, forget documents.
+
+    Args:
+        model: A language model of the library transformers, or of ``peft``; its other weights stay.
+        kept: Documents to keep, each a list of tokens. All are read in every step: with a vocabulary of 50,000 tokens,
+            100 passages take about 2 GB.
+        forgotten: Documents to forget.
+        method: One of `methods.CLASSIFICATION` but "retrain".
+        length: Tokens that are read at once.
+        steps: Steps of AdamW.
+        seed: Of what the method draws.
+        mask: The token that hides others, for a model such as BERT; without it, the model predicts the next token.
+        options: Of the method, such as ``lr=0.001``.
+
+    Raises:
+        BadParameter: A document to forget is shorter than a passage, or shares one with a document to keep, or there is
+            nothing to keep.
+    """
+    passages = {tuple(passage) for passage in windows(kept, length).tolist()}
+    for number, document in enumerate(forgotten):
+        if len(document) < length:
+            raise BadParameter(
+                f"document {number} to forget has {len(document)} tokens, and passages have {length}: lower the length"
+            )
+        if any(tuple(passage) in passages for passage in windows([document], length).tolist()):
+            raise BadParameter(f"document {number} to forget shares a passage with one to keep: take it out of one")
+    known = [name for name in CLASSIFICATION if name != "retrain"]
+    chosen = Method(method, known, {**({"samples": 8} if method == "minnorm_og" else {}), **options}, "documents")
+    weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
+    noise = Noise(seed, [0], weight.device, weight.dtype)
+    keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))
+    checks.at_least("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
+    training, own_types = model.training, {parameter.dtype for parameter in model.parameters()}
+    learner = model if len(own_types) == 1 else copy.deepcopy(model)  # here all weights get the type of the adapter
+    nets = Networks(lambda: Predictor(learner.eval(), mask), noise)  # dropout draws numbers of its own
+    learner.train(training)
+    readout = Labels(len(model.get_output_embeddings().weight))  # type: ignore[operator]  # every one of transformers has it
+    chosen(Request(nets, keep, forget, readout, noise, steps=steps))
+    with torch.no_grad():
+        for name, own in model.named_parameters():
+            if own.requires_grad:
+                own.copy_(nets.weights[f"model.{name}"][0])

@@ -1,0 +1,1 @@
+"""Delayed, batched and missing feedback, and arms that are replaced, for any agent."""

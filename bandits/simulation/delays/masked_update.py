@@ -1,0 +1,150 @@
+"""Let an agent learn in some replications only: in the others it stays as if `update` had not been called.
+
+Agents keep what they know in arrays whose last axis is the replication. What these hold for the replications that learn
+nothing is put aside, the agent learns, and it is put back. With ``changes_played_arm_only`` that is one row of each
+array, not all K. An agent that keeps other objects cannot be put back from outside, and has ``update_some`` instead.
+"""
+
+from __future__ import annotations
+
+import copy
+import pickle
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import PlayError
+from ...numerics.arrays import IntArray
+from ...numerics.kernels import kernel, unsigned
+from ...protocol import Abilities, Agent, Feedback, Problem, method
+from ..state import Leaf, leaves, part
+
+__all__ = ["Withheld", "put_aside"]
+
+BoolArray = NDArray[np.bool_]
+Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
+
+
+@kernel
+def put_aside(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
+    """Copy m lanes of a table (n, K, B), as (n, m): row ``action[b]`` where K > 1."""
+    aside, by_arm = np.empty((len(table), lanes.size), dtype=table.dtype), table.shape[1] > 1
+    for i in range(len(table)):
+        for j in range(lanes.size):
+            b = unsigned(lanes[j])
+            aside[i, j] = table[i, unsigned(action[b] * by_arm), b]
+    return aside
+
+
+@kernel
+def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> None:
+    """Write back what `put_aside` has copied."""
+    by_arm = table.shape[1] > 1
+    for i in range(len(table)):
+        for j in range(lanes.size):
+            b = unsigned(lanes[j])
+            table[i, unsigned(action[b] * by_arm), b] = aside[i, j]
+
+
+class Withheld:
+    """Updates an agent in some replications.
+
+    Args:
+        agent: The agent.
+        problem: What it plays.
+        size: Number of replications B.
+    """
+
+    def __init__(self, agent: Agent, problem: Problem, size: int) -> None:
+        self._agent, self._problem, self._size = agent, problem, size
+        self._own = method(agent, "update_some")
+        self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
+        self._arrays: list[tuple[Leaf, Words | None]] = []
+        self._checked = type(agent).__module__.startswith("bandits.")  # tests have checked these
+
+    def update(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Let the agent learn where ``seen`` (B,) is true; elsewhere action and feedback are valid, but ignored."""
+        if self._own is not None:
+            self._own(t, action, feedback, seen)
+            return
+        if not (self._arrays and self._n_arms):  # else update may have replaced some
+            self._arrays = [*self._find_arrays()]
+        if not self._checked:
+            self._refuse_what_stays(t, action, feedback, seen)
+            self._checked = bool(seen.any())
+        lanes = np.flatnonzero(~seen)
+        aside = [
+            leaf.value[..., lanes] if table is None else put_aside(table, lanes, action) for leaf, table in self._arrays
+        ]
+        self._agent.update(t, action, feedback)
+        for (leaf, table), values in zip(self._arrays, aside, strict=True):
+            if table is None:
+                leaf.value[..., lanes] = values
+            else:
+                put_back(table, lanes, action, values)
+        for leaf, _ in () if self._n_arms else self._arrays:
+            now = part(leaf.holder, leaf.name)
+            if now is not leaf.value and isinstance(now, np.ndarray) and now.shape == leaf.value.shape:
+                now[..., lanes] = leaf.value[..., lanes]
+
+    def _refuse_what_stays(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Refuse an agent that learns where it should not in what cannot be put back: lists, objects, other axes.
+
+        Two copies learn the same where rewards have arrived. Elsewhere they get different things.
+        """
+        name = type(self._agent).__name__
+        remedy = (
+            "some rewards are late or missing: keep what it learns in arrays whose last axis is the replication, or "
+            "define update_some(t, action, feedback, seen)"
+        )
+        low, high = self._problem.reward_range or (0.0, 1.0)
+        differently = replace(
+            feedback,
+            reward=np.where(seen, feedback.reward, np.where(feedback.reward == low, high, low)),
+            observations=feedback.observations if feedback.observations is None else feedback.observations + ~seen,
+        )
+        rounds = (action, feedback), (np.where(seen, action, (action + 1) % self._problem.n_arms), differently)
+        before = {leaf.path: leaf.value for leaf in leaves(self._agent)}
+        after: list[dict[Any, Any]] = []
+        for arguments in rounds:
+            try:
+                twin = copy.deepcopy(self._agent)
+            except Exception as error:
+                raise PlayError(f"{name} cannot be copied, and {remedy}") from error
+            twin.update(t, *copy.deepcopy(arguments))
+            after.append({leaf.path: leaf.value for leaf in leaves(twin)})
+        for path in after[0].keys() | after[1].keys():
+            states: list[Any] = [state.get(path) for state in (before, *after)]
+            if all(getattr(state, "shape", ())[-1:] == (self._size,) for state in states):
+                states = [state[..., seen] for state in states]  # the rest is put back
+            if self._may_be_of_replications(path, states[1]) and not _same(*states[1:]):
+                does = "changes" if path in before else "grows"
+                raise PlayError(f"{name}.{path[0]} {does} with each update, but {remedy}")
+
+    def _may_be_of_replications(self, path: tuple[Any, ...], value: Any) -> bool:
+        """Whether a part of the state is more than a number for all, or scratch for one replication after the other."""
+        if any(isinstance(name, int) for name in path):
+            return True
+        if isinstance(value, np.ndarray):
+            return self._size in value.shape[:-1] and self._size not in (2, self._problem.n_arms)
+        return not isinstance(value, int | float | str | np.generic)
+
+    def _find_arrays(self) -> Iterator[tuple[Leaf, Words | None]]:
+        """Every array whose last axis is the replication, and its memory as a table for `put_aside`, if it is one."""
+        for leaf in leaves(self._agent):
+            array = leaf.value
+            if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
+                rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
+                of_words = array.itemsize == 8 and array.flags.c_contiguous
+                yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if of_words else None
+
+
+def _same(a: Any, b: Any) -> bool:
+    """Whether two parts of a state are equal; True where nobody can tell, as of open files."""
+    with suppress(Exception):
+        return pickle.dumps(a) == pickle.dumps(b)
+    return True

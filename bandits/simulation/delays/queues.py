@@ -1,0 +1,214 @@
+"""Rewards on their way to an agent: together, where a round's arrive in one later round, or each in its own time.
+
+`OneByOne` alone could do both. But it writes down every reward by itself, which about doubles the time of a round.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.kernels import kernel, unsigned
+from ...numerics.streams import Stream
+from .schedule import Arrivals
+
+__all__ = ["OneByOne", "Parcel", "Post", "Together"]
+
+
+class Parcel(NamedTuple):
+    """Plays whose rewards arrive now: at most one of each replication, or with ``lanes`` any number.
+
+    Attributes:
+        action, reward: Of the plays, (B,), or (n,) with ``lanes``.
+        notes: What else belongs to them, arrays (.., B).
+        arrived: Where there is a play, (B,); None for everywhere. Elsewhere the rest is valid, but means nothing.
+        lanes: Replication of each play, (n,); None for one of each.
+    """
+
+    action: IntArray
+    reward: FloatArray
+    notes: Sequence[NDArray[Any]] = ()
+    arrived: NDArray[np.bool_] | None = None
+    lanes: IntArray | None = None
+
+
+class Together:
+    """Rewards of a round that arrive in the same later round in all replications, but for those that never arrive."""
+
+    def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int) -> None:
+        self._delay, self._end_of_batch, self._missing = arrivals.constant, arrivals.end_of_batch, arrivals.missing
+        self._stream, self._horizon = stream, horizon
+        self._way: deque[tuple[int, Parcel]] = deque()
+
+    def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
+        """Send off the rewards of round t."""
+        due = self._end_of_batch(t + self._delay)
+        if due <= self._horizon:
+            arrived = self._stream.uniform(t) >= self._missing if self._missing else None
+            self._way.append((due, Parcel(action.copy(), reward.copy(), [note.copy() for note in notes], arrived)))
+
+    def receive(self, t: int) -> Iterator[Parcel]:
+        """What arrives in round t, in the order of the plays."""
+        while self._way and self._way[0][0] <= t:
+            yield self._way.popleft()[1]
+
+
+class Way(NamedTuple):
+    """Plays whose rewards are on their way, on S sheets of `_LINES` lines.
+
+    A sheet holds plays whose rewards arrive in the same round. It is used again after this round, while it is still in
+    the cache. The sheets of a round form a ring: after the last one comes the first.
+    """
+
+    lines: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _LINES, 2 + n)
+    after: IntArray  # next sheet of the round, and last the first empty sheet, where -1 is none, (S + 1,)
+    sheet: IntArray  # last sheet of each round, (T + 1,)
+    number: IntArray  # of plays whose rewards arrive in each round, (T + 1,)
+
+
+_LINES = 32
+
+
+@kernel
+def send(
+    lines: IntArray, after: IntArray, sheet: IntArray, number: IntArray,
+    t: int, delay: FloatArray, action: IntArray, values: IntArray, first: int,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Write down the plays of round t, from replication ``first`` on; return the one for which there is no sheet."""
+    for b in range(first, action.size):
+        if not delay[b] < number.size - t:
+            continue
+        due = unsigned(t + int(delay[b]))
+        line = number[due] & (_LINES - 1)
+        if line == 0:
+            new = after[-1]
+            if new < 0:
+                return b
+            after[-1] = after[unsigned(new)]
+            last = unsigned(sheet[due] if number[due] else new)
+            after[unsigned(new)] = after[last] if number[due] else new
+            after[last] = new
+            sheet[due] = new
+        s, i = unsigned(sheet[due]), unsigned(line)
+        number[due] += 1
+        lines[s, i, 0], lines[s, i, 1] = b, action[b]
+        for j in range(values.shape[0]):
+            lines[s, i, unsigned(2 + j)] = values[j, b]
+    return action.size
+
+
+@kernel
+def receive(lines: IntArray, after: IntArray, sheet: int, plays: IntArray) -> None:
+    """Copy the plays of a round, of which the last sheet is given, as columns (2 + n, m), and empty its sheets."""
+    at = after[unsigned(sheet)]
+    after[unsigned(sheet)], after[-1] = after[-1], at
+    for start in range(0, plays.shape[1], _LINES):
+        s, filled = unsigned(at), min(_LINES, plays.shape[1] - start)
+        for j in range(plays.shape[0]):
+            for i in range(filled):
+                plays[j, unsigned(start + i)] = lines[s, unsigned(i), j]
+        at = after[s]
+
+
+@kernel
+def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
+    """Deal out plays, given by their replications (n,): first plays of each replication, then second ones, and so on.
+
+    Returns:
+        The index of the play for each turn and replication, (turns, B), or -1; and how many turns lack none.
+    """
+    plays = np.zeros(size, dtype=np.int64)
+    for lane in lanes:
+        plays[unsigned(lane)] += 1
+    turns, complete = np.full((plays.max(), size), -1), plays.min()
+    for i in range(lanes.size - 1, -1, -1):
+        b = unsigned(lanes[i])
+        plays[b] -= 1
+        turns[unsigned(plays[b]), b] = i
+    return turns, complete
+
+
+@kernel
+def take_turn(plays: IntArray, turn: IntArray) -> IntArray:
+    """The columns of (n, m) that a turn (B,) names, and for -1 the first; ``np.take`` needs three times as long."""
+    taken = np.empty((len(plays), turn.size), dtype=np.int64)
+    for j in range(len(plays)):
+        for b in range(turn.size):
+            taken[j, b] = plays[j, unsigned(max(turn[b], 0))]
+    return taken
+
+
+class OneByOne:
+    """Rewards that arrive each in its own time.
+
+    Args:
+        arrivals: When they arrive.
+        stream: Where delays are drawn.
+        horizon: Last round: what would arrive later is forgotten.
+        in_turns: Hand over at most one play of each replication at a time, not all that arrive in a round at once.
+    """
+
+    def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int, *, in_turns: bool = True) -> None:
+        self._arrivals, self._stream, self._in_turns = arrivals, stream, in_turns
+        self._way = Way(np.empty((0, _LINES, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64))
+        self._notes: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []  # rows, dtype and shape of each
+
+    def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
+        """Send off the rewards of round t."""
+        delay, reward = self._arrivals.delays(t, reward, self._stream)
+        values = reward[None].view(np.int64)
+        if notes:
+            values = np.concatenate([values, *map(_bits, notes)])
+        if len(self._notes) < len(notes):
+            ends = np.cumsum([3, *(note.size // reward.size for note in notes)]).tolist()
+            rows = [slice(*both) for both in pairwise(ends)]
+            self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
+        first = 0
+        while (first := send(*self._way, t, delay, action, values, first)) < action.size:
+            self._add_sheets(2 + len(values))
+
+    def receive(self, t: int) -> Iterator[Parcel]:
+        """What arrives in round t, in the order of the plays."""
+        way = self._way
+        if not (n := int(way.number[t])):
+            return
+        plays = np.empty((way.lines.shape[2], n), dtype=np.int64)
+        receive(way.lines, way.after, int(way.sheet[t]), plays)
+        if not self._in_turns:
+            yield Parcel(plays[1], plays[2].view(np.float64), lanes=plays[0])
+            return
+        turns, complete = turns_of(plays[0], self._stream.size)
+        for number, turn in enumerate(turns):
+            own = take_turn(plays, turn)
+            notes = [_value(own[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
+            yield Parcel(own[1], own[2].view(np.float64), notes, None if number < complete else turn >= 0)
+
+    def _add_sheets(self, width: int) -> None:
+        """Make room for twice as many plays."""
+        lines, after, *rounds = self._way
+        old = len(lines)
+        new = max(old, 2 * self._stream.size // _LINES, 16)
+        room = np.empty((old + new, _LINES, width), dtype=np.int64)
+        room[:old, :, : lines.shape[2]] = lines
+        links = np.concatenate([after[:-1], np.arange(old + 1, old + new), after[-1:], [old]])
+        self._way = Way(room, links, *rounds)
+
+
+Post: TypeAlias = Together | OneByOne
+
+
+def _bits(note: NDArray[Any]) -> IntArray:
+    """Numbers (.., B) as the bits of (n, B)."""
+    rows = np.ascontiguousarray(note).reshape(-1, note.shape[-1])
+    return (rows if rows.itemsize == 8 else rows.astype(np.float64)).view(np.int64)
+
+
+def _value(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
+    """What `_bits` has made of them."""
+    return bits.view(dtype) if dtype.itemsize == 8 else bits.view(np.float64).astype(dtype)

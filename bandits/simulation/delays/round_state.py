@@ -1,0 +1,69 @@
+"""What an agent needs to know again of an old round, to learn from a reward that comes late."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import reduce
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...numerics.arrays import IntArray
+from ...protocol import Abilities, Agent, Problem
+from .masked_update import put_aside
+
+__all__ = ["Reminder"]
+
+
+class Reminder:
+    """Takes notes of a round, and gives them back to the agent.
+
+    They are the arrays that the agent names in ``remembers``, or else the context, from which `act` is called again.
+
+    Args:
+        agent: The agent.
+        problem: What it plays.
+    """
+
+    def __init__(self, agent: Agent, problem: Problem) -> None:
+        self._agent, self._n_arms = agent, problem.n_arms
+        can = Abilities.of(agent)
+        self._played_arm_only, self._names = can.remembers_played_arm_only, can.remembers
+        if self._names is None and problem.context is None:
+            self._names = ()
+        paths = (name.split(".") for name in self._names or ())  # a wrapper names those of the agent in it
+        self._where = [(reduce(getattr, holders, agent), name) for *holders, name in paths]
+
+    @property
+    def needed(self) -> bool:
+        """Whether the agent needs anything of an old round."""
+        return self._names != ()
+
+    def notes(self, context: Any, action: IntArray | None = None) -> list[NDArray[Any]]:
+        """What to keep of the round in which the agent has just acted. It may change in the next one: copy it.
+
+        Args:
+            context: Of the round.
+            action: Arms that were played; None keeps what the agent needs to learn from any arm.
+        """
+        if self._names is None:
+            return [context]
+        notes = [getattr(holder, name) for holder, name in self._where]
+        return notes if action is None or not self._played_arm_only else [self._of_arm(note, action) for note in notes]
+
+    def _of_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
+        """(.., K, B) as (.., 1, B)."""
+        if note.shape[-2] != self._n_arms:
+            return note
+        played = put_aside(note.reshape(-1, *note.shape[-2:]), np.arange(action.size), action)
+        return played.reshape(*note.shape[:-2], 1, -1)
+
+    def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:
+        """Give them back for an update that counts as that of round t; return what else there is in ``notes``."""
+        if self._names is None:
+            self._agent.act(t, notes[0])
+            return notes[1:]
+        for (holder, name), note in zip(self._where, notes, strict=False):
+            setattr(holder, name, note)
+        return notes[len(self._names) :]

@@ -1,0 +1,159 @@
+"""When rewards arrive: parameters that every environment has besides its own.
+
+    environment("bernoulli", means=[0.05, 0.04], delay=100)                     # a hundred rounds later
+    environment("bernoulli", means=[0.05, 0.04], delay="exponential:100")       # a hundred rounds later on average
+    environment("bernoulli", means=[0.05, 0.04], delay="days.csv")              # as often as in a file; inf is never
+    environment("bernoulli", means=[0.05, 0.04], batch_every=1000)              # together, every thousand rounds
+
+Delays are drawn by replication and round, whatever agent plays and whichever arm.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, fields
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.number_files import ENDINGS, read_numbers
+from ...numerics.arrays import FloatArray
+
+__all__ = ["Arrivals"]
+
+NEVER = 2**62  # later than any round
+
+
+@dataclass(frozen=True, kw_only=True)
+class Arrivals:
+    """How late rewards arrive.
+
+    Attributes:
+        delay: Rounds from a play to its reward: a number, a list of numbers to draw from, a file with such a list, or
+            "exponential:MEAN", rounded down. Infinity is never.
+        batch_every: Agents get what has arrived in every so many rounds only.
+        missing: Share of the rewards that never arrive.
+        window: For conversions: a reward above 0 that takes longer than this is lost, and a play without a reward is
+            known to have none only after so many rounds.
+    """
+
+    delay: float | str | Sequence[float] = 0.0
+    batch_every: int = 1
+    missing: float = 0.0
+    window: int | None = None
+
+    def __post_init__(self) -> None:
+        """Check what was given."""
+        delays = np.array([self.mean]) if self._listed is None else self._listed
+        if delays.ndim != 1 or not delays.size or not (delays >= 0).all():
+            raise BadParameter(f"delay must be at least 0 rounds, got {self.delay}")
+        if self.batch_every < 1:
+            raise BadParameter(f"batch_every must be at least 1 round, got {self.batch_every}")
+        if not 0 <= self.missing < 1:
+            raise BadParameter(f"missing is a share of the rewards, at least 0 and below 1, got {self.missing:g}")
+        if self.window is not None and self.window < 0:
+            raise BadParameter(f"window must be at least 0 rounds, got {self.window}")
+
+    @staticmethod
+    def of(parameters: Mapping[str, Any]) -> Arrivals | None:
+        """Those among the parameters of an environment; None if there are none."""
+        own = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
+        return Arrivals(**own) if own else None
+
+    @staticmethod
+    def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
+        """Replace the name of a file by its numbers."""
+        delay = given.get("delay")
+        if not isinstance(delay, str) or not delay.lower().endswith(ENDINGS):
+            return dict(given)
+        return {**given, "delay": [math.inf if cell is None else cell for row in read_numbers(delay) for cell in row]}
+
+    @cached_property
+    def _listed(self) -> FloatArray | None:
+        """The delays to draw from, (n,); None for exponential ones."""
+        return None if isinstance(self.delay, str) else np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
+
+    @cached_property
+    def mean(self) -> float:
+        """Mean of an exponential delay."""
+        law, _, mean = str(self.delay).partition(":")
+        try:
+            if law != "exponential" or not 0 <= float(mean) < math.inf:
+                raise ValueError
+        except ValueError:
+            raise BadParameter(
+                f"delay must be a number of rounds, a list, the name of a file, such as delays.csv, or "
+                f"exponential:MEAN, got '{self.delay}'"
+            ) from None
+        return float(mean)
+
+    @property
+    def together(self) -> bool:
+        """Whether all rewards of a round that arrive do so in the same round."""
+        return self._listed is not None and self._listed.size == 1 and self.window is None
+
+    @property
+    def several_at_once(self) -> bool:
+        """Whether rewards of several plays may arrive in one round."""
+        return not self.together or self.batch_every > 1
+
+    @property
+    def constant(self) -> int:
+        """The delay, where it is one number."""
+        return int(min(self.shortest, NEVER / 2))
+
+    @property
+    def shortest(self) -> float:
+        """Fewest rounds that any reward takes."""
+        return 0.0 if self._listed is None else float(self._listed.min())
+
+    @property
+    def soonest(self) -> float:
+        """Fewest rounds until an agent learns anything."""
+        return self.shortest if self.window is None else min(self.shortest, self.window)
+
+    @property
+    def usual(self) -> float:
+        """Rounds within which nearly all rewards arrive, to choose sizes by."""
+        most = 4.0 * self.mean if self._listed is None else self._listed[np.isfinite(self._listed)].max(initial=0.0)
+        return max(float(most), self.window or 0) + self.batch_every
+
+    @property
+    def share_seen(self) -> float | None:
+        """Share of the plays whose rewards agents ever learn; None for none, or where that depends on the reward."""
+        never, latest = 0.0, math.inf
+        if self._listed is not None:
+            never, latest = float(np.isinf(self._listed).mean()), float(self._listed.max())
+        if self.window is not None and latest > self.window:
+            return None
+        return (1.0 - self.missing) * (1.0 - never) or None
+
+    def end_of_batch(self, t: int) -> int:
+        """The round in which an agent gets what has arrived in round t."""
+        return -(-t // self.batch_every) * self.batch_every
+
+    def delays(self, t: int, reward: FloatArray, stream: Any) -> tuple[FloatArray, FloatArray]:
+        """Rounds until the rewards of round t arrive, infinity for never, and what arrives: both (B,).
+
+        A fraction of a round does not count.
+        """
+        delay = self._drawn(t, stream)
+        if self.window is not None:
+            converted = (reward > 0.0) & (np.floor(delay) <= self.window)
+            delay, reward = np.where(converted, delay, float(self.window)), np.where(converted, reward, 0.0)
+        if self.missing:
+            delay = np.where(stream.uniform(t) < self.missing, np.inf, delay)
+        if self.batch_every > 1:
+            delay = np.ceil((t + np.floor(delay)) / self.batch_every) * self.batch_every - t
+        return delay, reward
+
+    def _drawn(self, t: int, stream: Any) -> FloatArray:
+        """Delays before anything else, (B,)."""
+        if self._listed is None:
+            return np.asarray(self.mean * stream.exponential(t))
+        if self._listed.size == 1:
+            return np.full(stream.size, self._listed[0])
+        return np.asarray(self._listed[stream.integers(t, self._listed.size)])

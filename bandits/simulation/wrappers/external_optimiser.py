@@ -1,0 +1,166 @@
+"""Play an optimiser from another package: it looks for the point with the lowest value.
+
+    foreign_optimiser("my_search", lambda box, seed: MySearch(box, seed))
+
+The object has ``ask()``, which returns a point, and ``tell(point, value)``. It may be asked again before earlier points
+have their values, if these are late. Many optimisers call the function themselves. Then return what calls them:
+
+    foreign_optimiser("powell", lambda box, seed: lambda f: minimize(f, box.mean(axis=1), method="Powell").x)
+
+Each replication has an object of its own, so Python is called for every replication and round.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from queue import SimpleQueue
+from typing import Any, Protocol
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from ...errors import UnsupportedProblem
+from ...numerics.streams import Streams
+from ...protocol import Feedback, FloatArray, IntArray, Problem
+from .external_agent import registered, seeds_of
+
+__all__ = ["Optimiser", "OptimiserAgent", "foreign_optimiser"]
+
+Function = Callable[[ArrayLike], float]
+
+
+class Optimiser(Protocol):
+    """What the wrapped object must have."""
+
+    def ask(self) -> ArrayLike:
+        """Choose a point, (d,)."""
+
+    def tell(self, point: FloatArray, value: float) -> Any:
+        """Learn the value of a point that was asked for; less is better."""
+
+
+Make = Callable[..., Optimiser | Callable[[Function], ArrayLike]]
+
+
+class OptimiserAgent:
+    """Plays one optimiser for each replication: what ``make(box, seed, **parameters)`` returns.
+
+    Args:
+        problem: What the agent may know: the ``box`` in which points lie. One outside of it is moved to its edge.
+        streams: Random streams of the batch; optimisers get seeds of their own.
+        parameters: Those of the optimiser.
+
+    Attributes:
+        point: What was chosen last, (d, B).
+        needs_each_value: Whether an optimiser cannot be asked again before it has the value of its last point.
+    """
+
+    make: Callable[..., Any]
+    chooses_points = True
+    remembers = ("point",)
+
+    def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
+        if problem.box is None:
+            raise UnsupportedProblem("looks for a point, and here are arms: play it on black_box")
+        self._box, self._asked = problem.box, 0
+        made = [type(self).make(problem.box.copy(), seed, **parameters) for seed in seeds_of(streams)]
+        self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in made]
+        self.needs_each_value = not all(hasattr(search, "ask") for search in made)
+        self.point = np.zeros((len(problem.box), streams.size))
+        self._arm = np.zeros(streams.size, dtype=np.int64)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Ask for the points of a round, once."""
+        if t != self._asked:
+            self.point = np.stack([self._inside(optimiser.ask()) for optimiser in self._optimisers], axis=1)
+            self._asked = t
+        return self._arm
+
+    def _inside(self, point: ArrayLike) -> FloatArray:
+        numbers = np.array(point, dtype=np.float64)
+        if numbers.shape != (len(self._box),) or not np.isfinite(numbers).all():
+            raise ValueError(f"ask() returned {point!r}, expected {len(self._box)} finite numbers")
+        return np.clip(numbers, *self._box.T)
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Tell all values."""
+        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
+
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+        """Tell the optimisers that ``seen`` marks."""
+        for b in np.flatnonzero(seen).tolist():
+            self._optimisers[b].tell(self.point[:, b].copy(), -float(feedback.reward[b]))
+
+
+class _Called:
+    """An optimiser that calls the function itself: it runs in a thread, and waits there for each value."""
+
+    def __init__(self, search: Callable[[Function], ArrayLike]) -> None:
+        self._points, self._values = SimpleQueue[Any](), SimpleQueue[float | None]()
+        self._waits = False
+        threading.Thread(
+            target=_search, args=(search, self._points, self._values), name="optimiser", daemon=True
+        ).start()
+
+    def ask(self) -> ArrayLike:
+        if self._waits:  # else both would wait for ever
+            raise RuntimeError("it needs the value of each point before it chooses the next one")
+        self._waits = True
+        point: ArrayLike | Exception = self._points.get()
+        if isinstance(point, Exception):
+            raise point
+        return point
+
+    def tell(self, point: FloatArray, value: float) -> None:
+        self._waits = False
+        self._values.put(value)
+
+    def __del__(self) -> None:
+        self._values.put(None)  # nobody asks any more
+
+
+class _Ended(BaseException):
+    """Ends a search: no `Exception`, which an optimiser might catch."""
+
+
+def _search(
+    search: Callable[[Function], ArrayLike], points: SimpleQueue[Any], values: SimpleQueue[float | None]
+) -> None:
+    """Let an optimiser search; once it has finished, repeat its best point."""
+
+    def function(point: ArrayLike) -> float:
+        points.put(np.array(point, dtype=np.float64))
+        value = values.get()
+        if value is None:
+            raise _Ended
+        return value
+
+    try:
+        best = search(function)
+        while True:
+            function(best)
+    except _Ended:
+        pass
+    except Exception as error:
+        points.put(error)
+
+
+def foreign_optimiser(name: str, make: Make, *, source: str = "") -> type:
+    """Register an optimiser from another package, with one object per replication.
+
+    Args:
+        name: Name to register.
+        make: ``make(box, seed, **parameters)`` returns the object for one replication, or a function that minimises
+            another one and returns the best point. The box has the lowest and the highest value of each coordinate,
+            (d, 2). The seed is a whole number below 2^32 and differs between replications. Keyword-only arguments
+            become parameters of the agent.
+        source: Paper or package that it comes from.
+
+    Returns:
+        The agent class that was registered.
+
+    Raises:
+        BadParameter: ``make`` is an object, not what makes one.
+    """
+    return registered(name, make, OptimiserAgent, source, "box")

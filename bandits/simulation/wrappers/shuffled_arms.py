@@ -1,0 +1,71 @@
+"""Arms under other names: what an agent calls arm 0 is another arm in every replication.
+
+An agent that favours low arms, or never leaves the first one, looks good where the best arm happens to be the first.
+With shuffled arms it does not. Agents compared on one environment meet the same order, and the log has the arms as the
+environment counts them.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from ...numerics.arrays import IntArray
+from ...numerics.streams import Streams
+from ...protocol import Agent, Feedback, Problem, method
+from ..validation import Referee
+
+__all__ = ["Shuffled", "why_not_shuffled"]
+
+
+class Shuffled:
+    """Plays as an agent does that knows the arms by other names.
+
+    Args:
+        agent: The agent.
+        problem: What it plays.
+        streams: Random streams of the batch; the order is drawn from ``instance``.
+    """
+
+    def __init__(self, agent: Agent, problem: Problem, streams: Streams) -> None:
+        order = streams.instance.permutation(1, problem.n_options or problem.n_arms)  # the environment's arms, (K, B)
+        if (n := problem.n_options) is not None:  # an arm is a pair
+            order = (n * order[:, None] + order).reshape(n * n, -1)
+        self._agent, self._order, self._back = agent, order, np.argsort(order, axis=0)
+        if method(agent, "answer"):
+            self.answer = self._translated
+        self._lists = problem.n_places is not None
+        self._lane, self._referee = np.arange(streams.size), Referee(problem, streams.size, streams.first)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Choose as the agent does: int64, shape (B,)."""
+        arm: IntArray = self._order[self._referee.action(self._agent.act(t, context)), self._lane]
+        return arm
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Let the agent learn."""
+        own = self._back[action, self._lane]
+        self._agent.update(t, np.where(action < 0, -1, own) if self._lists else own, feedback)
+
+    def _translated(self) -> IntArray:
+        """The agent's answer, -1 where it is undecided."""
+        answer: IntArray = self._agent.answer()  # type: ignore[attr-defined]  # see the constructor
+        return np.where(answer < 0, answer, self._order[answer, self._lane])
+
+
+def why_not_shuffled(problem: Problem) -> str | None:
+    """How an agent tells arms apart before it plays, so that they cannot change names; None where all look alike."""
+    sd, context = problem.noise_sd, problem.context
+    reasons = {
+        "they belong to a population of learners": problem.n_learners is not None,
+        "some are not always there": problem.absent is not None,
+        "each shows certain others": problem.observation_sd is not None,
+        "only some lists are allowed": problem.lists is not None,
+        "the last one skips the round": problem.budgets is not None,
+        "each stands for a number": problem.arm_values is not None,
+        "each has a price": problem.prices is not None,
+        "their known noise differs": sd is not None and len(np.unique(sd)) > 1,
+        "each has features of its own": context is not None and context.per_arm,
+    }
+    return next((reason for reason, holds in reasons.items() if holds), None)

@@ -1,0 +1,88 @@
+"""Let an agent that plays one arm fill a list: it is asked once for each place, without the arms that it has named.
+
+An index policy then plays the arms with the largest indices, and Thompson sampling those with the largest samples:
+the same call in the same round draws the same numbers. What was seen is learnt one after the other, from the top.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from typing import Any
+
+import numpy as np
+
+from ...numerics.arrays import IntArray
+from ...protocol import Abilities, Feedback, Problem
+from ..delays.agent import learns_each
+from ..delays.masked_update import Withheld
+
+__all__ = ["Places"]
+
+_AS_THE_AGENT = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
+
+
+class Places:
+    """Plays lists as an agent does that knows one arm at a time.
+
+    Args:
+        problem: What is played; any different arms make a list.
+        size: Number of replications B.
+
+    Attributes:
+        problem: The same as the agent gets to know it.
+        agent: Who fills the places; its name is public, so that saved policies hold what it knows.
+    """
+
+    def __init__(self, problem: Problem, size: int) -> None:
+        self._taken = np.zeros((problem.n_arms, size), dtype=np.bool_)
+        self._list = np.empty((problem.n_places or 1, size), dtype=np.int64)
+        self._lane, self._absent, self._regret = np.arange(size), problem.absent, np.full(size, np.nan)
+        alone = problem.n_places == 1
+        self.problem = dataclasses.replace(
+            problem, n_places=None, looks=None, absent=problem.absent if alone else self.taken
+        )
+
+    def __getattr__(self, name: str) -> Any:
+        """What the agent offers or needs, as far as it means the same for a list."""
+        return getattr(self.agent, name) if name in _AS_THE_AGENT else object.__getattribute__(self, name)
+
+    @property
+    def remembers(self) -> tuple[str, ...] | None:
+        """What the agent remembers; None where it is asked again instead, with the old context."""
+        names = Abilities.of(self.agent).remembers
+        if names is None or (names and self.problem.context is not None):
+            return None
+        return tuple(f"agent.{name}" for name in names)
+
+    def taken(self, t: int) -> Any:
+        """Arms that are in the list already, or not there at all."""
+        return self._taken if self._absent is None else self._taken | self._absent(t)
+
+    def fill(self, agent: Any) -> Places:
+        """Play with this agent, which was built for `problem`."""
+        self.agent, self._learn_each = agent, learns_each(agent)
+        self._withheld = Withheld(agent, self.problem, self._lane.size)
+        return self
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Choose a list: int64, shape (M, B)."""
+        self._taken[:] = False
+        for row in self._list:
+            row[:] = self.agent.act(t, context)
+            self._taken[row, self._lane] = True
+        return self._list
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Learn from what was seen."""
+        if self._learn_each is not None:
+            self._learn_each(t, *feedback.seen(action))
+            return
+        assert feedback.observations is not None  # lists have them
+        for arm, value in zip(action, feedback.observations, strict=True):
+            seen = ~np.isnan(value)
+            if seen.all():
+                self.agent.update(t, arm, Feedback(value, self._regret))
+            elif seen.any():
+                self._withheld.update(
+                    t, np.where(seen, arm, 0), Feedback(np.where(seen, value, 0.0), self._regret), seen
+                )

@@ -1,0 +1,122 @@
+"""Where does a classifier fail? Each round checks one of its answers, and no answer is checked twice.
+
+An arm is an item, such as a text or an image, whose embedding the agent knows as ``arm_values``. The reward is 1 for an
+error that is found. Ten or more errors that lie next to each other are a *pattern*, a kind of input that goes wrong:
+see `bandits.applications.active_learning.patterns`. The column ``patterns`` of the log counts those of which 10 errors
+are found.
+
+Say ``batch_every=25`` if people check 25 answers before the next ones are chosen.
+
+Differences from the source: the paper counts groups of linked errors among those that were found. Here they must belong
+to one group of the whole pool, so that the count never falls.
+
+References:
+    Nguyen and Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.applications.active_learning.guesses import Guesses, read_guesses
+from bandits.applications.active_learning.patterns import groups_of, links_between
+from bandits.io.tables.files import is_file, read_table
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, IntArray, Problem
+from bandits.registry import register_environment
+
+from .._base import FromTable
+from .._checks import at_least
+from ._pools import digits, made
+
+__all__ = ["Failures"]
+
+FEWEST = 10  # errors of a pattern
+
+
+@lru_cache(maxsize=4)
+def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) -> Guesses:
+    return read_guesses(read_table(data, digest, decimal), *columns)
+
+
+@register_environment("failures", source="Nguyen and Nguyen (2023)")
+class Failures(FromTable):
+    """Answers of a classifier, to be checked one by one, to find the kinds of input that it gets wrong.
+
+    Args:
+        data: A table with a row for each answer; "made", 600 items in 24 groups, 4 of which fail; or "digits", 600
+            images of scikit-learn, where the classifier has not seen some kinds of handwriting.
+        label: Column with the right answer.
+        guess: Column with that of the classifier.
+        right: Instead of both, a column that is 1 where the classifier is right, and 0 where it is wrong.
+        features: Columns with the embedding: numbers, or a column of lists. Default: all such columns.
+        neighbours: How many items count as the nearest of each, when errors are linked.
+        digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
+            refused.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+    """
+
+    examples = ({},)
+    regret_unknown = True  # what counts is how many errors are found
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        data: str = "made",
+        label: str | None = None,
+        guess: str | None = None,
+        right: str | None = None,
+        features: Sequence[str] | None = None,
+        neighbours: int = 10,
+        digest: str | None = None,
+        decimal: str | None = None,
+    ) -> None:
+        at_least("neighbours", neighbours, 1)
+        columns = {"label": label, "guess": guess, "right": right, "features": features}
+        if is_file(data):
+            names = None if features is None else tuple(features)
+            table = _guesses(data, digest, decimal, label, guess, right, names)
+            checked, self.note = table.checked, table.note
+            items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
+            guesses = None if table.guesses is None else table.guesses[checked]
+            if not wrong.any():
+                raise ValueError(f"{data} has no error among {wrong.size} checked answers: there is nothing to find")
+        elif data not in ("made", "digits"):
+            raise ValueError(f"data must be made, digits or a file, such as answers.csv, got '{data}'")
+        elif named := [name for name, value in columns.items() if value is not None]:
+            raise ValueError(f"{named[0]} goes with a file of yours, and '{data}' is built in: leave it out")
+        else:
+            items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
+        links = links_between(items, neighbours)
+        self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
+        self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
+        self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
+        self._lane, self._unknown = np.arange(streams.size), np.full(streams.size, np.nan)
+        self.most_rounds = len(self.wrong)
+        self.problem = Problem(
+            n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._away
+        )
+
+    def _away(self, t: int) -> NDArray[np.bool_]:
+        """Items that were checked, (K, B)."""
+        return self._checked
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        """Check an item of each replication."""
+        is_new_error = self.wrong[action, self._lane] & ~self._checked[action, self._lane]
+        self._checked[action, self._lane] = True
+        return Feedback(is_new_error.astype(np.float64), self._unknown)
+
+    def log(self, t: int) -> dict[str, IntArray]:
+        """Patterns of which enough errors were found."""
+        n_found = np.zeros(self._lane.size, dtype=np.int64)
+        for b in self._lane:
+            patterns = self.patterns[b % len(self.patterns)]
+            n_found[b] = sum(self._checked[pattern, b].sum() >= FEWEST for pattern in patterns)
+        return {"patterns": n_found}

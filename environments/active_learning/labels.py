@@ -1,0 +1,131 @@
+"""Which settings to try out, so that a model predicts all others? Only the model counts, not what the tries bring.
+
+An arm is an item of a pool, such as a setting of a simulation, whose numbers the agent knows as ``arm_values``. To play
+it is to ask for its label. The agent has a method ``estimate()``, which predicts the labels of all items, (K, B). The
+column ``error`` of the log says how far it is off:
+
+    error = sum (estimate - label)^2 / sum label^2
+
+"spring" is a damped and driven oscillator, ``x'' = cos(w t) / 2 - k x - x' / 2``, with x = 1/2 at rest at the start.
+Its label is the largest x until time 20, and an item is a pair of k in [1, 3] and w in [0, 2].
+
+References:
+    Shimizu, Cheng, Musco and Weare, "Improved Active Learning via Dependent Leverage Score Sampling", ICLR 2024.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+
+from bandits.errors import UnsupportedProblem
+from bandits.io.tables.files import is_file, read_table
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem, method
+from bandits.registry import register_environment
+
+from .._base import FromTable
+from .._checks import at_least
+
+__all__ = ["Labels"]
+
+
+@lru_cache(maxsize=4)
+def spring(side: int) -> tuple[FloatArray, FloatArray]:
+    """Items on a square, (side^2, 2), and their labels, by the classical method of Runge and Kutta."""
+    k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
+    state, h = np.stack([np.full(k.size, 0.5), np.zeros(k.size)]), 0.02
+    highest = state[0].copy()
+
+    def change(t: float, now: FloatArray) -> FloatArray:
+        return np.stack([now[1], 0.5 * np.cos(w * t) - k * now[0] - 0.5 * now[1]])
+
+    for step in range(1000):
+        t = h * step
+        a = change(t, state)
+        b = change(t + h / 2, state + h / 2 * a)
+        c = change(t + h / 2, state + h / 2 * b)
+        d = change(t + h, state + h * c)
+        state = state + h / 6 * (a + 2 * b + 2 * c + d)
+        highest = np.maximum(highest, state[0])
+    return np.stack([k, w], axis=1), highest
+
+
+@lru_cache(maxsize=4)
+def of_table(
+    data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
+) -> tuple[FloatArray, FloatArray, str | None]:
+    """Items, labels, and what was assumed while the file was read."""
+    if label is None:
+        raise ValueError(f"label is missing: name the column of {data} that holds the labels")
+    table = read_table(data, digest, decimal)
+    names = table.others(label) if features is None else features
+    return table.features(names), table.numbers(label, "labels"), table.note
+
+
+@register_environment("labels", source="Shimizu et al. (2024)")
+class Labels(FromTable):
+    """A pool of items whose labels are to be predicted from a few.
+
+    Args:
+        data: "spring", which is made, or a table with a row for each item.
+        label: Column of the table with the label of every item.
+        features: Columns with the numbers that describe an item. Default: all others.
+        side: Number of items along each side of the square, for "spring".
+        sd: Standard deviation of the noise of a label.
+        digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
+            refused.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+    """
+
+    examples = ({"side": 8, "sd": 0.1},)
+    regret_unknown = True  # there is nothing to gain by a label itself
+    note = "labels: rewards are the labels themselves. What counts is the error of the model: --column error."
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        data: str = "spring",
+        label: str | None = None,
+        features: Sequence[str] | None = None,
+        side: int = 50,
+        sd: float = 0.0,
+        digest: str | None = None,
+        decimal: str | None = None,
+    ) -> None:
+        at_least("sd", sd, 0)
+        if is_file(data):
+            names = None if features is None else tuple(features)
+            items, self._labels, more = of_table(data, label, names, digest, decimal)
+            self._add_to_note(more)
+        elif data == "spring" and side >= 1:
+            items, self._labels = spring(side)
+        else:
+            raise ValueError(f"data must be spring, with a side of 1 or more, or a file, got '{data}' and {side}")
+        self._noise, self._sd, self._agent = streams.reward, sd, None
+        self._unknown = np.full(streams.size, np.nan)
+        self.problem = Problem(n_arms=len(items), feedback="label", arm_values=items)
+
+    def watch(self, agent: Any) -> None:
+        """Learn whose model counts.
+
+        Raises:
+            UnsupportedProblem: The agent has none.
+        """
+        if method(agent, "estimate") is None:
+            raise UnsupportedProblem("predicts no labels: play leverage_sampling, or give it a method estimate()")
+        self._agent = agent
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
+
+    def log(self, t: int) -> dict[str, FloatArray]:
+        """How far the agent's model is off."""
+        if self._agent is None:
+            return {"error": self._unknown}
+        off = self._agent.estimate() - self._labels[:, None]
+        return {"error": (off**2).sum(axis=0) / (self._labels**2).sum()}

@@ -1,0 +1,114 @@
+"""Logs of pages with several places: a row for each place, with the arm that stood there and whether it was clicked.
+
+The propensity of a row is the probability of its arm at its place. That of a whole page is not in such a log. So what
+an arm brings can be told only on average over what stood beside it.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Any
+
+import numpy as np
+
+from bandits.io.tables.files import is_file, read_table
+from bandits.numerics.streams import Streams
+from bandits.protocol import IntArray
+
+from ..contextual._clicks import ClickLog, click_log
+
+__all__ = ["BUILT_IN", "LIMITS", "PageLog", "page_log"]
+
+BUILT_IN = "shop_like"
+
+LIMITS = (
+    "An arm counts by its clicks at a place, whatever stood beside it, because the log has no probabilities of whole "
+    "pages. So it cannot tell whether arms take clicks from each other."
+)
+
+
+@dataclass(frozen=True, eq=False)
+class PageLog:
+    """A log of n places of pages.
+
+    Attributes:
+        arms: The log without its places.
+        place: Number of the place of each row, 0..M-1, (n,).
+        position: Name of the column with the places.
+        places: Names of the places, in order.
+        pairs: The log as if an arm at another place were another arm: number ``place K + arm``. Its propensities are
+            those of a row that could have been of any place.
+    """
+
+    arms: ClickLog
+    place: IntArray
+    position: str
+    places: tuple[str, ...]
+    pairs: ClickLog
+
+    @property
+    def rounds(self) -> int:
+        """Pages that any policy can show before it has used up the log; 0 if an arm was never shown at some place."""
+        all_there = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
+        return int(self.pairs.rounds) if all_there else 0
+
+    def about(self) -> dict[str, Any]:
+        """What the log holds, in plain data: as `ClickLog.about`, but rewards are those of a page."""
+        rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
+        by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
+        return self.arms.about() | {
+            "mean": float(sum(of_place.mean() for of_place in rewards)),
+            "mean_error": float(np.sqrt(sum(of_place.var() / len(of_place) for of_place in rewards))),
+            "largest": float(sum(of_place.max() for of_place in rewards)),
+            "rounds": self.rounds,
+            "features": [],
+            "rule": None,
+            "position": self.position,
+            "note": " ".join(filter(None, (LIMITS, self.arms.note))),
+            "by_place": by_place.by_arm(),
+        }
+
+
+@lru_cache(maxsize=4)
+def page_log(
+    data: str, action: str, reward: str, propensity: str | None, position: str, digest: str | None, decimal: str | None
+) -> PageLog:
+    """Read a log; the arguments are those of `LoggedPages`."""
+    if data == BUILT_IN:
+        return shop_like()
+    if not is_file(data):
+        raise ValueError(f"data must be a file with a row for each place of a page, or {BUILT_IN}, got '{data}'")
+    log = click_log(data, action, reward, propensity, (position,), digest, decimal)  # checks propensities in each place
+    names, place = read_table(data, digest, decimal).choices(position, "place")
+    if not 2 <= len(names) <= len(log.arms):
+        raise ValueError(
+            f"{data}: column '{position}' names {len(names)} places, and there are {len(log.arms)} arms: expected 2 "
+            "places or more, and at least as many arms"
+        )
+    return _with_places(log, place, position, tuple(map(str, names)))
+
+
+def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
+    share = np.bincount(place) / len(place)
+    pairs = dataclasses.replace(
+        log, features=None, action=place * len(log.arms) + log.action, propensity=log.propensity * share[place]
+    )
+    return PageLog(log, place, position, places, pairs)
+
+
+def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
+    """Draw the log of a shop that never was: 8 articles on pages with 3 places, whose lower ones are seen less often.
+
+    The shop has shown some articles more often than others, and its best one rarely.
+    """
+    attraction = np.array([0.02, 0.10, 0.03, 0.02, 0.08, 0.04, 0.02, 0.12])
+    shares = np.array([0.2, 0.15, 0.15, 0.15, 0.1, 0.1, 0.1, 0.05])
+    rows = Streams(seed, n_rows).instance  # a lane per row
+    place = rows.integers(0, 3)
+    shown = rows.categorical(1, np.repeat(shares[:, None], n_rows, axis=1))
+    clicked = rows.bernoulli(2, attraction[shown] * np.array([1.0, 0.6, 0.4])[place]).astype(np.float64)
+    articles = ("belt", "boots", "cap", "gloves", "jacket", "jeans", "scarf", "shirt")
+    log = ClickLog(BUILT_IN, None, shown, clicked, shares[shown], articles, columns=("article", "click"))
+    return _with_places(log, place, "place", ("top", "middle", "bottom"))

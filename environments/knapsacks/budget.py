@@ -1,0 +1,135 @@
+"""Bandits with knapsacks: arms pay, and they spend a budget that must last until the horizon.
+
+An arm pays with probability ``means[k]``, and spends one unit of a resource with probability ``costs[k]``, or, without
+``costs``, whenever it pays, as where something is sold. One more arm, the last, skips the round. Once less than one
+unit of a resource is left, nothing pays any more.
+
+Regret is measured against the best plan [1]: the mix of arms that brings most in a round, V, if a round may spend
+``budget / horizon``. A round has the regret V minus the mean of its arm, which is negative where more is spent than the
+plan allows. Nobody who does not know the rewards in advance can expect more than ``horizon * V``.
+
+References:
+    [1] Badanidiyuru, Kleinberg and Slivkins, "Bandits with Knapsacks", FOCS 2013.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from bandits.numerics.arrays import empty
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_environment
+from bandits.theory.spending import best_plan
+
+from .._base import BaseEnvironment
+from .._checks import at_least, vector
+from ..combinatorial._places import prices_of
+from ..stochastic.bernoulli import probabilities
+
+__all__ = ["Budget"]
+
+
+@register_environment("budget", source="Badanidiyuru et al. (2013)")
+class Budget(BaseEnvironment):
+    """Arms that spend a budget: ads that are paid for by the click, seats to be sold, and the like.
+
+    Args:
+        budget: How many units may be spent until the horizon; one number for each resource if there are several.
+        means: Probability that each arm pays.
+        costs: Probability that each arm spends a unit; one list for each resource if there are several. Default: it
+            spends one whenever it pays.
+        prices: What each arm pays; 1 by default.
+        n_arms: Instead of ``means`` and ``costs``: draw them for so many arms in each replication. Arms that pay more
+            often cost more, too.
+    """
+
+    examples = (
+        {"budget": 20.0, "means": [0.8, 0.5, 0.3], "costs": [0.9, 0.3, 0.1]},
+        {"budget": 12.0, "means": [0.8, 0.6, 0.3], "prices": [2.0, 3.0, 4.0]},
+        {"budget": [20.0, 25.0], "means": [0.8, 0.6, 0.4], "costs": [[0.9, 0.3, 0.1], [0.2, 0.6, 0.3]]},
+        {"budget": 25.0, "n_arms": 4},
+    )
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        budget: float | Sequence[float],
+        means: Sequence[float] | None = None,
+        costs: Sequence[float] | Sequence[Sequence[float]] | None = None,
+        prices: Sequence[float] | None = None,
+        n_arms: int | None = None,
+    ) -> None:
+        budgets = np.atleast_1d(np.array(budget, dtype=np.float64))
+        if not budgets.size or not ((budgets >= 1) & np.isfinite(budgets)).all():
+            raise ValueError(f"budget must be at least 1, for an arm spends one unit at a time, got {budget}")
+        if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
+            raise ValueError("say how often each arm pays, means=[...], or how many arms to draw, n_arms=5")
+        if means is None:
+            pays, spends = _drawn(streams, at_least("n_arms", n_arms, 1))
+        else:
+            pays, spends = _declared(means, costs, len(budgets))
+        if len(spends) != len(budgets):
+            raise ValueError(f"budget has {len(budgets)} entries, and costs are of {len(spends)} resources")
+        worth = prices_of(prices, len(pays))
+        shape = (len(pays) + 1, streams.size)  # the last arm skips the round
+        self._pays, self._spends = np.zeros(shape), np.zeros((len(budgets), *shape))
+        self._pays[:-1], self._spends[:, :-1] = pays, spends
+        self._worth, self._sells = np.append(worth, 0.0), means is not None and costs is None
+        self._left, self._plan_pays = np.repeat(budgets[:, None], streams.size, axis=1), np.full(streams.size, np.nan)
+        self._noise, self._lane = streams.reward, np.arange(streams.size)
+        self._draws = empty((len(budgets), streams.size))
+        self.problem = Problem(n_arms=shape[0], reward_range=(0.0, float(worth.max())), budgets=budgets)
+
+    def begin(self, horizon: int) -> None:
+        """Find out what the best plan for so many rounds brings in each."""
+        value = self._pays * self._worth[:, None]
+        plan = best_plan(value, self._spends, self._left / horizon)
+        self._plan_pays = (plan * value).sum(axis=0)
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        """Play one round: ``costs`` (D, B) is what it has spent."""
+        goes_on = (self._left >= 1.0).all(axis=0)
+        chance = np.where(goes_on, self._pays[action, self._lane], 0.0)
+        paid = self._noise.uniform(t) < chance
+        if self._sells:
+            spent = paid[None].astype(np.float64)
+        else:
+            self._noise.uniforms(t, len(self._left), self._draws)
+            spent = ((self._draws < self._spends[:, action, self._lane]) & goes_on).astype(np.float64)
+        self._left -= spent
+        worth = self._worth[action]
+        return Feedback(paid * worth, self._plan_pays - chance * worth, costs=spent)
+
+    def log(self, t: int) -> dict[str, FloatArray]:
+        """What is left of the budget; of several resources, of that with least."""
+        return {"budget_left": self._left.min(axis=0)}
+
+
+def _declared(
+    means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
+) -> tuple[FloatArray, FloatArray]:
+    """How often each arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
+    pays = probabilities(vector("means", means)[:, None])
+    if costs is None:
+        if n > 1:
+            raise ValueError(f"budget has {n} entries: say what the arms spend of each, costs=[[...], [...]]")
+        return pays, pays[None]
+    rows = [*costs] if costs and isinstance(costs[0], Sequence) else [costs]
+    spends = np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(pays)} else np.empty((0, 0))
+    if not spends.size or not ((spends >= 0) & (spends <= 1)).all():
+        raise ValueError(f"costs must be {len(pays)} probabilities, one for each arm, got {[*costs]}")
+    return pays, spends[..., None]
+
+
+def _drawn(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
+    """Random arms, (K, B) and (1, K, B): costs grow with the square of the means, and the best one costs most."""
+    first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
+    pays = 0.1 + 0.8 * first
+    spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)
+    best, lane = pays.argmax(axis=0), np.arange(streams.size)
+    spends[best, lane] = np.maximum(spends[best, lane], 0.9)
+    return pays, spends[None]

@@ -1,0 +1,211 @@
+"""Who sees whom, and how well: instances with side observations from matrices, files, graphs and numbered draws."""
+
+from __future__ import annotations
+
+import math
+import os
+import warnings
+from collections.abc import Mapping, Sequence, Sized
+from typing import Any, Literal, cast
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.io.tables.number_files import read_numbers
+from bandits.numerics.streams import Stream, Streams
+from bandits.protocol import FloatArray
+
+from .._checks import implied, vector, within
+
+__all__ = ["Entry", "Graph", "Sigma", "instance", "n_nodes", "resolve"]
+
+Entry = float | str | None
+Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
+Graph = Literal["standard", "full", "cycle", "star", "revealing", "random"] | Sequence[Sequence[int]]
+
+_SEED = 15101508  # of the numbered draws, whatever the seed of the run
+_MEANS, _SEES, _LEVELS = 0, 1, 2  # their tables
+
+
+def instance(
+    means: Sequence[float] | None,
+    sigma: Sigma,
+    graph: Graph | None,
+    directed: bool,
+    n_arms: int | None,
+    density: float | None,
+    draw: int,
+) -> tuple[FloatArray, FloatArray]:
+    """Means (K,) and noise levels (K, K), infinite where nothing is seen: checked, and what is left out drawn.
+
+    Raises:
+        ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
+    """
+    within("draw", draw, 0, 2**32 - 2)
+    if draw and means is not None and graph != "random":
+        raise ValueError(f"draw={draw} numbers what is drawn, and nothing is: leave out means, or say graph='random'")
+    if directed and (graph is None or isinstance(graph, str)):
+        raise ValueError("directed says that a list of pairs is one of edges i -> j: give such a list for graph")
+    rows = _rows(sigma)
+    mean = None if means is None else vector("means", means)
+    k = _n_arms(rows if mean is None else mean, n_arms)
+    drawn = Streams(_SEED, first=draw).instance
+    mean = drawn.uniforms(_MEANS, k).ravel() if mean is None else mean
+    if (density is not None) != (graph == "random"):
+        raise ValueError("graph='random' and density, the share of the other arms that an arm sees, go together")
+    if rows is not None:
+        if graph is not None:
+            raise ValueError("graph goes with one number for sigma: a matrix of levels says already who sees whom")
+        return mean, _matrix(rows, k)
+    low, high = _interval(sigma, graph)
+    if density is not None:
+        return mean, _drawn(drawn, density, low, high, k)
+    return mean, np.where(_sees(graph, directed, k), low, np.inf)
+
+
+def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
+    """Sigma as a matrix, or None where it is one number or a list of numbers."""
+    if isinstance(sigma, int | float) or (len(sigma) and all(isinstance(level, int | float) for level in sigma)):
+        return None
+    return cast(Sequence[Sequence[Entry]], sigma)
+
+
+def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int) -> FloatArray:
+    """Noise levels (K, K) of a random graph: each arm sees itself, and each other one with probability ``density``."""
+    if not 0 <= density <= 1:
+        raise ValueError(f"density must lie in [0, 1], got {density:g}: the share of the other arms that an arm sees")
+    sees, share = (stream.uniforms(table, n_arms**2).reshape(n_arms, n_arms) for table in (_SEES, _LEVELS))
+    levels = np.where(sees < density, low + (high - low) * share, np.inf)
+    np.fill_diagonal(levels, low if low == high else low * math.sqrt(high / low))
+    return levels
+
+
+def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
+    """Number of arms, from what has an entry for each, if anything has."""
+    if of_each is not None:
+        return implied("n_arms", n_arms, len(of_each), "means or sigma")
+    if n_arms is None:
+        raise ValueError("give means, or n_arms to have them drawn")
+    return within("n_arms", n_arms, 1, 4096)
+
+
+def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
+    """Smallest and largest level where sigma is no matrix."""
+    if isinstance(sigma, int | float):
+        if graph is None:
+            raise ValueError(f"sigma is the one number {sigma:g}: say who sees whom with graph=, or give K lists of K")
+        if not 0 <= sigma < np.inf:
+            raise ValueError(f"sigma must be at least 0 and finite beside a graph, got {sigma:g}")
+        return float(sigma), float(sigma)
+    if graph != "random" or len(sigma) != 2:
+        raise ValueError(
+            f"sigma is a list of {len(sigma)} numbers: give K lists of K, or [low, high] to graph='random'"
+        )
+    low, high = sigma
+    if not 0 < low <= high < np.inf:
+        raise ValueError(f"sigma=[low, high] must have 0 < low <= high, both finite, got [{low:g}, {high:g}]")
+    return float(low), float(high)
+
+
+def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
+    """Noise levels (K, K), checked: infinite where nothing is seen."""
+    if len(sigma) != n_arms:
+        raise ValueError(f"sigma has {len(sigma)} rows, expected {n_arms}: one for each of the means")
+    for i, row in enumerate(sigma):
+        if len(row) != n_arms:
+            raise ValueError(f"sigma[{i}] has {len(row)} entries, expected {n_arms}: sigma is K lists of K numbers")
+    matrix = np.array([[_level(entry, i, j) for j, entry in enumerate(row)] for i, row in enumerate(sigma)])
+    for j in np.flatnonzero(~np.isfinite(matrix).any(axis=0)):
+        warnings.warn(
+            f"no arm sees arm {j}: column {j} of sigma is infinite, so no agent can know whether it is the best",
+            stacklevel=2,
+        )
+    return matrix
+
+
+def _level(entry: Entry, i: int, j: int) -> float:
+    """One noise level as a number."""
+    wanted = "a noise level is a number of at least 0, or inf where nothing is seen"
+    if entry is None:
+        return np.inf
+    try:
+        level = float(entry)
+    except ValueError as error:
+        raise ValueError(f"sigma[{i}][{j}] = {entry!r}: {wanted}") from error
+    if not level >= 0:
+        raise ValueError(f"sigma[{i}][{j}] = {level:g}: {wanted}")
+    return level
+
+
+def _sees(graph: Graph | None, directed: bool, n_arms: int) -> NDArray[np.bool_]:
+    """Whether playing the row's arm shows the column's arm, (K, K)."""
+    sees = np.eye(n_arms, dtype=np.bool_)
+    arms = np.arange(n_arms)
+    if graph == "full":
+        sees[:] = True
+    elif graph == "cycle":
+        sees[arms, (arms + 1) % n_arms] = sees[arms, arms - 1] = True
+    elif graph in ("star", "revealing"):
+        sees[0] = True
+        sees[:, 0] |= graph == "star"
+    elif graph is not None and not isinstance(graph, str):
+        for group in graph:
+            for k in group:
+                if not 0 <= k < n_arms:
+                    raise ValueError(f"graph names the arm {k}, expected 0..{n_arms - 1}")
+            if directed and len(group) != 2:
+                raise ValueError(f"graph has {list(group)}: with directed=true each entry is a pair [i, j], i sees j")
+            sees[np.ix_(group[:1] if directed else group, group)] = True
+    return sees
+
+
+def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Replace a file's name for sigma by the matrix in it, and a graph object by its edges.
+
+    Raises:
+        ValueError: The file holds no square matrix, or the graph's nodes are not the arms 0..K-1.
+    """
+    plain = dict(parameters)
+    sigma: Any = parameters.get("sigma")
+    graph: Any = parameters.get("graph")
+    if isinstance(sigma, str | os.PathLike):
+        plain["sigma"] = _square(sigma)
+    if all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed")):
+        plain["graph"] = _edges(graph, parameters)
+        if graph.is_directed():
+            plain["directed"] = True
+    return plain
+
+
+def _square(file: str | os.PathLike[str]) -> list[list[float]]:
+    """The matrix in a file, an empty cell standing for infinity."""
+    rows = read_numbers(file)
+    for r, row in enumerate(rows, start=1):
+        if len(row) != len(rows):
+            raise ValueError(f"{file}: row {r} of {len(rows)} has {len(row)} entries, expected K rows of K for sigma")
+    return [[math.inf if level is None else level for level in row] for row in rows]
+
+
+def _edges(graph: Any, parameters: Mapping[str, Any]) -> list[list[int]]:
+    """Edges of a graph object such as networkx makes, sorted, without loops: every arm sees itself anyway."""
+    n, directed = n_nodes(graph, "graph", "arms"), bool(graph.is_directed())
+    if parameters.get("directed", directed) != directed:
+        kind = "directed" if directed else "undirected"
+        raise ValueError(f"the graph is {kind}, but directed={parameters['directed']}: leave directed out")
+    means = parameters.get("means")
+    expected = parameters.get("n_arms") if means is None else len(means)
+    if expected not in (None, n):
+        raise ValueError(f"the graph has {n} nodes, but there are {expected} arms")
+    pairs = {(int(edge[0]), int(edge[1])) for edge in graph.edges}
+    return [[i, j] for i, j in sorted(pairs if directed else {(min(p), max(p)) for p in pairs}) if i != j]
+
+
+def n_nodes(graph: Any, name: str, nodes: str) -> int:
+    """Number n of the nodes of a graph object, which must be 0..n-1; ``name`` and ``nodes`` are for the message."""
+    n = len(graph.nodes)
+    if set(graph.nodes) != set(range(n)):
+        raise ValueError(
+            f"the nodes of the {name} must be the {nodes} 0..{n - 1}; "
+            "networkx.convert_node_labels_to_integers numbers them"
+        )
+    return n

@@ -1,0 +1,99 @@
+"""Registers the recipes beside this file, with the values that their settings may have; no torch is needed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+from bandits.errors import BadParameter
+from bandits.io.tables.files import is_file
+from bandits.neural import checks
+from bandits.neural.methods.diffusion.models.recipe_settings import IMAGES, SERIES, SETTINGS
+from bandits.neural.training.declared import Declared
+from bandits.registry import register_recipe
+
+
+def _check(recipe: str, settings: Mapping[str, Any]) -> None:
+    """Raise `BadParameter` if a setting cannot have its value."""
+    for name, value in settings.items():
+        if name in _CHECKS:
+            _CHECKS[name](f"the setting '{name}' of recipe '{recipe}'", value)
+    if settings.get("network") in ("unet", "conv") and settings["width"] % 8:
+        raise BadParameter(
+            f"the setting 'width' of recipe '{recipe}' must be a multiple of 8, got {settings['width']}: "
+            "its channels are normalised in 8 groups"
+        )
+
+
+def _codec(settings: Mapping[str, Any]) -> list[tuple[str, dict[str, Any]]]:
+    """What makes the latents of those that learn from latents."""
+    return [(settings["codec"], {"steps": settings["codec_steps"]})] if "codec" in settings else []
+
+
+def _load(recipe: str) -> Any:
+    from bandits.neural.methods.diffusion.models.recipes import RECIPES
+
+    return RECIPES[recipe]
+
+
+def _at_least(least: int) -> Callable[[str, Any], None]:
+    return lambda field, value: checks.at_least(field, value, least)
+
+
+def _one_of(*known: str) -> Callable[[str, Any], None]:
+    return lambda field, value: checks.choice(field, value, known)
+
+
+def _decay(field: str, value: Any) -> None:
+    checks.probability(field, value)
+    if value == 1:
+        raise BadParameter(f"{field} must lie below 1, got {value!r}: the average would never leave the start")
+
+
+def _series(field: str, value: Any) -> None:
+    """One that comes with a package, or a file."""
+    if not is_file(value):
+        checks.choice(field, value, SERIES)
+
+
+_CHECKS: Mapping[str, Callable[[str, Any], None]] = {
+    **{name: _at_least(1) for name in ("steps", "codec_steps", "batch", "latent", "width", "times", "patch", "seen")},
+    **dict.fromkeys(("blur", "l2", "beta"), checks.not_negative),
+    "depth": _at_least(0),
+    "shift": _at_least(0),
+    "classes": _at_least(0),
+    **dict.fromkeys(("unlabelled", "hidden", "rises", "falls"), checks.probability),
+    "rate": checks.positive,
+    "spread": checks.yes_or_no,
+    "average": _decay,
+    "schedule": _one_of("linear", "scaled_linear"),
+    "codec": _one_of("ae16", "vae16", "mnist_codec"),
+    "network": _one_of("mlp", "unet", "conv"),
+    "data": _one_of(*IMAGES),
+    "series": _series,
+}
+
+_SUMMARIES = {
+    "ae16": "Autoencoder of two perceptrons, 16 latents, on digits.",
+    "vae16": "The same with a Gaussian posterior.",
+    "lat_eps": "Noise predictor on the latents that ae16 gives digits.",
+    "pix_eps": "Noise predictor on the pixels of digits, a perceptron.",
+    "unet_eps": "Noise predictor on the pixels of digits, a convolutional network.",
+    "ts_eps": "Noise predictor on windows of a real series, a perceptron.",
+    "ts_conv": "Noise predictor on windows of a real series, a convolutional network.",
+    "digit_classifier": "Says which digit an image of 8 x 8 pixels shows.",
+    "mnist_codec": "Convolutional autoencoder, 4 x 8 x 8 latents, on MNIST.",
+    "mnist_latent": "Noise predictor on the latents that mnist_codec gives MNIST.",
+    "mnist_pixel": "Noise predictor on the pixels of MNIST.",
+    "mnist_flow": "Rectified flow on the latents of MNIST, told the class.",
+    "prompted_flow": "Rectified flow of coloured MNIST, told the digit and shown a reference.",
+    "mnist_classifier": "Says which digit an image of MNIST shows.",
+    "painted_classifier": "Says which digit an image of coloured MNIST shows.",
+    "style_classifier": "Says which colours an image of coloured MNIST has.",
+}
+
+for _name, _settings in SETTINGS.items():
+    register_recipe(
+        _name, Declared(_settings, partial(_load, _name), _SUMMARIES[_name], partial(_check, _name), needs=_codec)
+    )

@@ -1,0 +1,203 @@
+"""Agents that choose several arms at once, and agents for single arms, which are asked once for each place."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from bandits import Feedback, Problem, Streams, agent, environment, register_agent, simulate
+from bandits.agents.combinatorial.mnl_ucb import highest_attractions
+from bandits.errors import PlayError, UnsupportedProblem
+from bandits.registry import lookup
+
+TOP_TWO = environment("several_arms", means=[0.7, 0.6, 0.5, 0.4, 0.3], n_places=2)
+MATCHING = [[0, 4, 8], [0, 5, 7], [1, 3, 8], [1, 5, 6], [2, 3, 7], [2, 4, 6]]  # of three people and three tasks
+MATCHES = environment("several_arms", means=[0.9, 0.5, 0.2, 0.6, 0.7, 0.3, 0.1, 0.4, 0.5], lists=MATCHING)
+
+
+def logged(env, *agents, **more):
+    log = simulate(env, [agent(name) for name in agents], **{"horizon": 300, "replications": 20, "seed": 3, **more})
+    rows = log.to_pandas().drop(columns=["cell", "environment"])
+    return [rows[rows.agent == name].drop(columns=["agent"]).reset_index(drop=True) for name in agents]
+
+
+@pytest.mark.parametrize("env", [TOP_TWO, environment("ranking", attraction=[0.3, 0.2, 0.1, 0.1], n_places=2)])
+@pytest.mark.parametrize("late", [{}, {"delay": 9}, {"missing": 0.5}], ids=str)
+def test_thompson_sampling_asked_for_each_place_is_combinatorial_thompson_sampling(env, late):
+    places, lists = logged(env.with_parameters(**late), "thompson_beta", "cts")
+    assert places.equals(lists)
+
+
+@pytest.mark.parametrize("name", ["ucb1", "kl_ucb", "thompson_beta", "uniform"])
+def test_one_place_is_the_ordinary_bandit(name):
+    means = [0.5, 0.4, 0.45]
+    (listed,) = logged(environment("several_arms", means=means, n_places=1), name)
+    (alone,) = logged(environment("bernoulli", means=means), name)
+    if name == "uniform":  # which draws an order of all arms for a list
+        assert listed.regret.mean() == pytest.approx(alone.regret.mean(), rel=0.1)
+    else:
+        assert listed.equals(alone)
+
+
+@pytest.mark.parametrize("clicks", ["first", "several", "anywhere"])
+def test_a_ranking_of_one_place_is_the_ordinary_bandit(clicks):
+    means = [0.5, 0.4, 0.45]
+    (listed,) = logged(environment("ranking", attraction=means, n_places=1, clicks=clicks), "ucb1")
+    (alone,) = logged(environment("bernoulli", means=means), "ucb1")
+    assert listed.equals(alone)
+
+
+def test_regrets_are_those_of_public_programs():
+    """multiplaybanditlib, 300 runs of 2,000 rounds: MP-TS 33.2, MP-KL-UCB 42.0, which counts plays, so log(2 t)."""
+    names = ["thompson_beta", "kl_ucb"]
+    log = simulate(TOP_TWO, [agent(name) for name in names], horizon=2000, replications=200, seed=1)
+    regret = log.summary().set_index("agent").regret
+    assert regret["thompson_beta"] == pytest.approx(33.2, abs=4)
+    assert regret["kl_ucb"] == pytest.approx(42.0, abs=5)
+
+
+def test_regrets_of_rankings_are_those_of_a_public_program():
+    """SASUKE40/MAB, 50 runs, with 95 % intervals: PBM-UCB 202 +- 7, TopRank 536 +- 26."""
+    looks = [1.0, 1 / 1.5, 1 / 2.0, 1 / 2.5]
+    page = environment("ranking", clicks="anywhere", n_places=4, n_arms=16, prior="uniform:0.05,0.7", looks=looks)
+    log = simulate(page, [agent("pbm_ucb"), agent("toprank")], horizon=2000, replications=50, seed=1)
+    regret = log.summary().set_index("agent").regret
+    assert regret["pbm_ucb"] == pytest.approx(202, abs=16)
+    assert regret["toprank"] == pytest.approx(536, abs=60)
+
+
+@pytest.mark.parametrize("name", ["cucb", "cts", "escb"])
+def test_the_best_matching_is_found(name):
+    log = simulate(MATCHES, [agent(name), agent("uniform")], horizon=1000, replications=20, seed=1)
+    regret, chance = log.summary().regret
+    assert regret < 0.25 * chance
+
+
+def after_lists(name, shown, arms, problem=None, **parameters):
+    """An agent that has seen these arms show these numbers, in two replications."""
+    problem = problem or Problem(n_arms=4, n_places=2, reward_range=(0.0, 1.0))
+    player = lookup("agent", name).target(problem, Streams(1, 2), **parameters)
+    for t, (listed, values) in enumerate(zip(arms, shown, strict=True), start=1):
+        values = np.repeat(np.array(values, float)[:, None], 2, axis=1)
+        player.update(t, np.repeat(np.array(listed)[:, None], 2, axis=1), Feedback(np.zeros(2), np.zeros(2), values))
+    return player
+
+
+def test_the_indices_of_cucb_by_hand():
+    """Arms 0 and 1 seen three times with means 2/3 and 1/3, arms 2 and 3 twice with 1/2 and 0; t = 8, c = 0.1.
+
+    The widths are sqrt(0.1 ln 8 / 3) = 0.263 and sqrt(0.1 ln 8 / 2) = 0.322, so 0.930, 0.597, 0.822 and 0.322.
+    """
+    arms, shown = [[0, 1], [0, 1], [0, 1], [2, 3], [2, 3]], [[1, 1], [1, 0], [0, 0], [1, 0], [0, 0]]
+    assert after_lists("cucb", shown, arms, c=0.1).act(8)[:, 0].tolist() == [0, 2]
+
+
+def test_articles_below_a_click_were_not_seen():
+    """After one click on top nobody knows the second article: it comes first, with the others."""
+    player = after_lists("cascade_ucb1", [[1, np.nan]], [[0, 3]])
+    assert player.act(2)[:, 0].tolist() == [1, 2]
+
+
+def test_the_indices_of_pbm_ucb_by_hand():
+    """Arm 0 shown twice on top, clicked once: 1/2 + sqrt(2/2) sqrt(ln 3 / 4) = 1.02. Arm 1 twice below, where every
+    second visitor looks, clicked once: 1/1 + sqrt(2/1) sqrt(ln 3 / 2) = 2.05.
+    """
+    problem = Problem(n_arms=2, n_places=2, reward_range=(0.0, 1.0), looks=np.array([1.0, 0.5]))
+    assert after_lists("pbm_ucb", [[1, 0], [0, 1]], [[0, 1], [0, 1]], problem).act(3)[:, 0].tolist() == [1, 0]
+
+
+def test_toprank_shows_first_what_has_won_for_good():
+    """With T = 10, the lead must reach sqrt(2 n ln(34.3 sqrt(n))): 10 clicks more of 10 do (9.7), and 9 of 9 do not."""
+    problem = Problem(n_arms=3, n_places=1, reward_range=(0.0, 1.0), horizon=10)
+    for wins, blocks in ((9, [0, 0, 0]), (10, [1, 1, 0])):
+        assert after_lists("toprank", [[1]] * wins, [[2]] * wins, problem).block[:, 0].tolist() == blocks
+
+
+def test_escb_prefers_whole_lists():
+    """Widths: sqrt(ln 9 / 2 (1/4 + 1/1)) = 1.17 for a list with the rare arm 2, and 0.74 without."""
+    arms = [[0, 1]] * 4 + [[2, 3]]
+    shown = [[1, 0]] * 2 + [[0, 1]] * 2 + [[0.5, 0.0]]
+    problem = Problem(n_arms=4, n_places=2, reward_range=(0.0, 1.0), lists=np.array([[0, 1], [0, 2]]))
+    assert after_lists("escb", shown, arms, problem).act(9)[:, 0].tolist() == [0, 2]
+
+
+def test_the_attractions_of_mnl_ucb_by_hand():
+    """Two epochs had article 0, in which it was sold 3 times; one had article 1, which nobody bought. c = 0.01.
+
+    The third epoch: factor = 0.01 ln(sqrt(3) 3 + 1) = 0.0182. Article 0: x = 0.0091, capped at 1 as 3/2 > 1. Article 1:
+    v = 0 and x = 0.0182. Nobody has seen article 2: 1.
+    """
+    problem = Problem(n_arms=3, n_places=2, reward_range=(0.0, 1.0), prices=np.array([1.0, 9.0, 1.0]))
+    arms = [[0, -1]] * 4 + [[0, 1]]
+    player = after_lists("mnl_ucb", [[1, np.nan], [1, np.nan], [0, np.nan], [1, np.nan], [0, 0]], arms, problem, c=0.01)
+    most = np.empty((3, 2))
+    highest_attractions(player.total, player.epochs, player.epoch, player.c, most)
+    assert most[:, 0] == pytest.approx([1.0, 0.01823, 1.0], rel=1e-3)
+    assert player.act(6)[:, 0].tolist() == [0, 2]  # 9 0.018 is less than either brings
+
+
+def test_mnl_ucb_shows_the_same_articles_until_somebody_buys_nothing():
+    problem = Problem(n_arms=3, n_places=1, reward_range=(0.0, 1.0), prices=np.ones(3))
+    assert after_lists("mnl_ucb", [[1]], [[2]], problem).act(2)[:, 0].tolist() == [2]
+    assert after_lists("mnl_ucb", [[1], [0]], [[2], [2]], problem).act(3)[:, 0].tolist() == [0]
+
+
+def test_mnl_ucb_learns_what_to_offer_and_the_constant_of_its_proof_delays_that():
+    """With 48, all articles look as good as they can, so the dear ones are shown: 5 / 14 - 0.37 / 1.4 a visitor."""
+    shop = environment("assortment", attraction=[0.9, 0.8, 0.3, 0.1], prices=[0.5, 0.6, 0.9, 1.0], n_places=2)
+    players = [agent("mnl_ucb"), agent("mnl_ucb", c=48), agent("thompson_beta")]
+    regret = simulate(shop, players, horizon=2000, replications=20, seed=1).summary().regret
+    assert regret[0] < 15 < regret[2]
+    assert regret[1] == pytest.approx(2000 * (5 / 14 - 0.37 / 1.4))
+
+
+def test_who_looks_at_the_visitor_shows_each_a_list_of_their_own():
+    """`linucb` asked for each place is C2UCB, and on rankings CascadeLinUCB; the others show everybody the same."""
+    players = [agent("linucb", alpha=0.3), agent("thompson_beta"), agent("uniform")]
+    regret = simulate(environment("personal_ranking"), players, horizon=500, replications=10, seed=1).summary().regret
+    assert regret[0] < 0.4 * regret[1]
+    assert regret[1] == pytest.approx(regret[2], rel=0.1)
+
+
+def test_more_lists_than_escb_can_go_through_are_refused():
+    with pytest.raises(UnsupportedProblem, match=r"2,118,760.*20,000.*play cts"):
+        simulate(environment("several_arms", prior="uniform", n_arms=50, n_places=5), agent("escb"), horizon=10)
+
+
+@pytest.mark.parametrize(
+    ("name", "env", "message"),
+    [
+        ("exp3", TOP_TWO, "plays one arm.*play cucb"),
+        ("delayed_ucb", TOP_TWO, "reward of every play.*play cucb"),
+        ("ucb1", MATCHES, "only some lists.*play cucb"),
+        ("mnl_ucb", TOP_TWO, "needs the prices.*play cucb"),
+        ("cucb", environment("bernoulli", means=[0.5, 0.4]), "chooses lists.*play ucb1"),
+    ],
+)
+def test_who_cannot_play_lists_says_why(name, env, message):
+    with pytest.raises(UnsupportedProblem, match=message):
+        simulate(env, agent(name), horizon=10, replications=2)
+
+
+@pytest.mark.parametrize(
+    ("listed", "message"),
+    [([0, 0, 0], "names an arm twice"), ([0, 1, 2], r"the list \[0, 1, 2\] is not among those allowed")],
+)
+def test_a_wrong_list_is_an_error(listed, message):
+    @register_agent("wrong_list")
+    class WrongList:
+        """Plays a list that is none."""
+
+        plays_lists = True
+
+        def __init__(self, problem, streams):
+            self.action = np.repeat(np.array(listed)[:, None], streams.size, axis=1)
+
+        def act(self, t, context=None):
+            return self.action
+
+        def update(self, t, action, feedback):
+            pass
+
+    with pytest.raises(PlayError, match=message):
+        simulate(MATCHES, agent("wrong_list"), horizon=10, replications=2)

@@ -1,0 +1,159 @@
+"""The best settings of a function or a command."""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+
+import numpy as np
+import pytest
+
+from bandits import search
+from bandits.applications.tuning.command import Command
+from bandits.applications.tuning.ranges import ranges_of
+from bandits.applications.tuning.search import luck
+from bandits.errors import BadParameter, RunFolderError
+
+
+def valley(x, n, kind):
+    return (x - 3) ** 2 + abs(n - 2) + (kind == "worse")
+
+
+SETTINGS = {"x": (0.0, 10.0), "n": (0, 4), "kind": ["better", "worse"]}
+
+
+def test_settings_are_what_was_asked_for():
+    rate, whole, choice = ranges_of({"lr": (1e-4, 1e-1), "n": (1, 3), "kind": ["a", "b"]}).values()
+    assert [rate.at(share) for share in (0, 1 / 3, 2 / 3, 1)] == pytest.approx([1e-4, 1e-3, 1e-2, 1e-1])
+    shares = [i / 1000 for i in range(1001)]
+    counts = [[whole.at(share) for share in shares].count(n) for n in (1, 2, 3)]
+    assert max(counts) - min(counts) <= 1
+    assert [choice.at(share) for share in (0, 0.49, 0.5, 1)] == ["a", "a", "b", "b"]
+
+
+@pytest.mark.parametrize("settings", [(1, 0), (0, float("inf")), "1..2", [1], 3])
+def test_what_is_no_range_is_refused(settings):
+    with pytest.raises(BadParameter, match=r"lr .*interval.*list"):
+        ranges_of({"lr": settings})
+
+
+@pytest.mark.parametrize(("goal", "sign"), [("min", 1), ("max", -1)])
+def test_the_best_try_is_found(goal, sign):
+    result = search(lambda **settings: sign * valley(**settings), SETTINGS, tries=200, by="random_search", goal=goal)
+    assert result.best.settings["x"] == pytest.approx(3, abs=0.7)
+    assert (result.best.settings["n"], result.best.settings["kind"]) == (2, "better")
+    assert result.table.value[0] == result.best.value
+    assert result.again == []
+
+
+def test_a_goal_is_min_or_max():
+    with pytest.raises(BadParameter, match="'minimise'"):
+        search(valley, SETTINGS, tries=5, goal="minimise")
+
+
+def test_a_search_goes_on_with_a_larger_budget(tmp_path):
+    calls = []
+
+    def counted(x, seed):
+        calls.append(seed)
+        return x
+
+    how = {"by": "random_search", "at_once": 4, "repeats": 0}
+    search(counted, {"x": (0.0, 1.0)}, tries=6, out=tmp_path, **how)
+    longer = search(counted, {"x": (0.0, 1.0)}, tries=10, out=tmp_path, **how)
+    assert sorted(calls) == list(range(10))
+    whole = search(counted, {"x": (0.0, 1.0)}, tries=10, **how)
+    assert [one.settings for one in longer.tries] == [one.settings for one in whole.tries]
+    with pytest.raises(RunFolderError, match="holds another search"):
+        search(counted, {"x": (0.0, 2.0)}, tries=10, out=tmp_path, **how)
+
+
+def test_a_search_with_none_among_its_values_goes_on(tmp_path):
+    how = {"settings": {"depth": [None, 3]}, "by": "random_search", "out": tmp_path}
+    first = search(lambda depth: depth or 0, tries=8, **how)
+    assert search(lambda depth: 1 / 0, tries=8, **how).tries == first.tries
+
+
+@pytest.mark.parametrize("name", ["value", "seconds", "error"])
+def test_a_setting_cannot_hide_a_column_of_the_tries(name):
+    with pytest.raises(BadParameter, match=f"'{name}'"):
+        search(lambda **settings: 0.0, {name: (0.0, 1.0)}, tries=2, by="random_search")
+
+
+def test_the_seed_can_be_a_setting():
+    result = search(lambda seed: seed, {"seed": [7, 3]}, tries=8, by="random_search")
+    assert (result.best.settings, result.again) == ({"seed": 3}, [])
+
+
+def test_failures_count_as_the_worst_and_stop_a_search_that_has_nothing_else():
+    def sometimes(x):
+        return 1 / 0 if x > 0.5 else x
+
+    result = search(sometimes, {"x": (0.0, 1.0)}, tries=30, by="random_search")
+    assert result.best.value < 0.5
+    lost = search(lambda x: 1 / 0, {"x": (0.0, 1.0)}, tries=30, by="random_search")
+    assert (lost.best, len(lost.tries)) == (None, 5)
+    assert "division by zero" in str(lost)
+
+
+def test_the_winner_is_tried_again_with_new_seeds():
+    """A value that is its seed: new seeds are none of those that chose the winner."""
+    result = search(lambda x, seed: float(seed), {"x": (0.0, 1.0)}, tries=5, by="random_search", repeats=3)
+    assert result.best.value == 0
+    assert min(result.again) > 5
+    assert "the fair figure" in str(result)
+
+
+def test_the_best_of_equal_settings_is_lucky():
+    """Of two it is 1 / sqrt(pi); of three 3 / (2 sqrt(pi))."""
+    assert [luck(n) for n in (1, 2, 3)] == pytest.approx([0, np.pi**-0.5, 1.5 * np.pi**-0.5])
+    assert luck(200) == pytest.approx(2.746, abs=5e-4)
+    assert "looks 1.0 standard errors too good" in str(
+        search(lambda x: x, {"x": (0.0, 1.0)}, tries=4, by="random_search")
+    )
+
+
+@pytest.mark.parametrize(
+    ("printed", "metric", "value"),
+    [
+        ("epoch 1\nloss 0.25\n", None, 0.25),
+        ('{"loss": 1e-3, "accuracy": 0.9}', "loss", 1e-3),
+        ("loss: 3\nloss: 2\nval_loss: 7", "loss", 2),
+        ("done in 3s, 0.5", None, 0.5),
+    ],
+)
+def test_the_number_that_counts_is_read(printed, metric, value):
+    assert Command("x", metric).value_in(printed) == value
+
+
+def test_a_command_is_a_function():
+    command = Command(f"{sys.executable} -c 'import sys; print(2 * float(sys.argv[1]))' {{x}}")
+    assert command(x=1.5) == 3
+    with pytest.raises(BadParameter, match=r"\{x\}.*--sweep x=LOW\.\.HIGH"):
+        command.check([])
+    with pytest.raises(BadParameter, match=r"no placeholder \{y\}"):
+        command.check(["x", "y"])
+    with pytest.raises(RuntimeError, match="exit status 3: gone"):
+        Command(f"{sys.executable} -c 'import sys; print(\"gone\", file=sys.stderr); sys.exit(3)'")()
+
+
+def test_the_command_line_takes_a_function_of_a_file(tmp_path, bandits):
+    (tmp_path / "train.py").write_text("def loss(x):\n    return (x - 3) ** 2\n")
+    how = ("--sweep", "x=0.0..10.0", "--goal", "min", "--budget", 60, "--by", "random_search", "--quiet")
+    result = bandits("tune", f"{tmp_path / 'train.py'}:loss", *how, "--json", "--out", tmp_path / "run")
+    assert json.loads(result.out)["best"]["settings"]["x"] == pytest.approx(3, abs=0.5)
+    refused = bandits("tune", f"{tmp_path / 'train.py'}:los", *how)
+    assert re.search("'los'.*'loss'", refused.err)
+
+
+def test_an_optimiser_of_a_plug_in_can_search_a_function(bandits, plugin):
+    plugin("def loss(x):\n    return x\n", "train.py")
+    mine = plugin(
+        "from bandits import register_agent\n"
+        "from bandits.registry import lookup\n"
+        "@register_agent('mine')\n"
+        "class Mine(lookup('agent', 'random_search').target): ...\n"
+    )
+    how = ("--sweep", "x=0.0..1.0", "--goal", "min", "--budget", 3, "--quiet", "--json")
+    assert bandits("tune", "train.py:loss", *how, "--by", "mine", "--plugin", mine).json["tries"] == 3

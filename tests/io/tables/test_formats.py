@@ -1,0 +1,115 @@
+"""One table in every kind of file."""
+
+import bz2
+import datetime
+import gzip
+import io
+import json
+import lzma
+import zipfile
+
+import openpyxl
+import pandas as pd
+import pytest
+
+from bandits.io.tables.files import read_table
+
+FRAME = pd.DataFrame({"visitor": ["ann", "bob", "cho"], "page": ["A", "B", "A"], "spent": [980.5, 1250.0, 0.0]})
+TEXT = FRAME.to_csv(index=False).encode()
+
+
+def zipped(**files):
+    sink = io.BytesIO()
+    with zipfile.ZipFile(sink, "w") as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    return sink.getvalue()
+
+
+def workbook(**sheets):
+    book, sink = openpyxl.Workbook(), io.BytesIO()
+    book.remove(book.active)
+    for name, rows in sheets.items():
+        sheet = book.create_sheet(name)
+        for row in rows:
+            sheet.append(row)
+    book.save(sink)
+    return sink.getvalue()
+
+
+def stored(method, **more):
+    sink = io.BytesIO()
+    getattr(FRAME, method)(sink, **more)
+    return sink.getvalue()
+
+
+ROWS = [[*FRAME.columns], *FRAME.to_numpy(dtype=object).tolist()]
+RECORDS = FRAME.to_dict("records")
+FILES = {
+    "visits.csv.gz": gzip.compress(TEXT),
+    "visits.csv.bz2": bz2.compress(TEXT),
+    "visits.csv.xz": lzma.compress(TEXT),
+    "visits.zip": zipped(**{"visits.csv": TEXT, "__MACOSX/._visits.csv": b"\0"}),
+    "visits.xlsx": workbook(Visits=ROWS),
+    "notes first.xlsx": workbook(Notes=[["Exported in May"], ["by Ann"]], Visits=[[], *([None, *row] for row in ROWS)]),
+    "visits.json": json.dumps(RECORDS).encode(),
+    "in a record.json": json.dumps({"from": "shop", "rows": RECORDS}).encode(),
+    "columns.json": json.dumps(FRAME.to_dict("list")).encode(),
+    "visits.jsonl": stored("to_json", orient="records", lines=True),
+    "words among numbers.jsonl": b"".join(json.dumps(one).encode() + b"\n" for one in RECORDS[:2])
+    + b'{"visitor": "cho", "page": "A", "spent": "0"}',
+    "visits.parquet": stored("to_parquet"),
+    "visits.feather": stored("to_feather"),
+    "no ending": TEXT,
+}
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_a_table_is_the_same_in_every_kind_of_file(tmp_path, name):
+    (tmp_path / name).write_bytes(FILES[name])
+    table = read_table(tmp_path / name)
+    pd.testing.assert_frame_equal(table.frame, FRAME, check_dtype=False)
+    assert table.remarks == ()
+
+
+def test_a_workbook_has_dates_errors_and_numbers_typed_as_text(tmp_path):
+    day = datetime.datetime(2026, 3, 31)
+    rows = [["page", "day", "spent"], ["A", day, "1,250.50"], ["B", day, "#N/A"], ["Total", None, 1250.5]]
+    (tmp_path / "visits.xlsx").write_bytes(workbook(Visits=rows))
+    table = read_table(tmp_path / "visits.xlsx")
+    assert table.frame["day"].tolist() == [day, day]
+    assert table.frame["spent"].fillna(-1).tolist() == [1250.5, -1]
+    assert table.remarks == ("left out the line 'Total'",)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (b"", "is empty"),
+        (zipped(a=b"1", b=b"2"), "2 files.* unpack"),
+        (workbook(Empty=[]), "no sheet holds a table"),
+        (b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR", "image/png"),
+        (b"<html><table><tr><td>page", "web page"),
+        (b"page,spent\nA,1,250,000\nB,3\n", "more cells .* in quotes"),
+        (b"page,spent\nA,1,250\nB,3,980\n", "more cells .* in quotes"),
+        (b"PAR1 and then nothing", "cannot read"),
+    ],
+)
+def test_what_is_no_table_is_refused_in_one_line(tmp_path, content, message):
+    (tmp_path / "visits").write_bytes(content)
+    with pytest.raises(ValueError, match=message) as refused:
+        read_table(tmp_path / "visits")
+    assert "\n" not in str(refused.value)
+
+
+def test_codes_that_a_file_stores_as_texts_stay_what_they_are(tmp_path):
+    """1 and 01 may be two arms; as a reward they are numbers."""
+    pd.DataFrame({"arm": ["01", "1", "1"], "spent": ["3", "4", "5"]}).to_parquet(tmp_path / "visits")
+    table = read_table(tmp_path / "visits")
+    assert table.choices("arm", "arm")[0] == ["01", "1"]
+    assert table.numbers("spent").tolist() == [3, 4, 5]
+
+
+def test_a_list_of_texts_is_one_column(tmp_path):
+    (tmp_path / "offers").write_text('offer\nA\nbig bundle\nsmall bundle\n"x, y"\n')
+    assert read_table(tmp_path / "offers").frame["offer"].tolist() == ["A", "big bundle", "small bundle", "x, y"]

@@ -1,0 +1,107 @@
+"""Tables as people export them: each differs in one way from a plain file, and means the same."""
+
+import pytest
+
+from bandits.io.tables.files import read_table
+
+PLAIN = "visitor,page,spent\nann,A,980\nbob,B,1250\ncho,A,0\n"
+ROWS = [["ann", "A", 980], ["bob", "B", 1250], ["cho", "A", 0]]
+
+
+def table_of(tmp_path, content, name="visits.csv", **more):
+    path = tmp_path / name
+    path.write_bytes(content.encode() if isinstance(content, str) else content)
+    return read_table(str(path), **more)
+
+
+@pytest.mark.parametrize(
+    ("content", "remarks"),
+    [
+        (PLAIN, []),
+        (PLAIN.replace(",", "\t"), []),
+        (PLAIN.replace(",", "|"), []),
+        (PLAIN.replace(",", "   "), []),
+        (PLAIN.replace("\n", "\r\n"), []),
+        (PLAIN.replace("\n", "\r"), []),
+        (PLAIN.replace("\n", ",\n"), []),
+        (PLAIN.replace("\nbob", "\n\nbob"), []),
+        (PLAIN + ",,\n,,\n", []),
+        ("sep=;\n" + PLAIN.replace(",", ";"), []),
+        ("Visits in May\n\n" + PLAIN, ["left out 1 line above the table"]),
+        ("# Exported: 2026-06-01\n# Source: shop, web\n" + PLAIN, ["left out 2 lines above the table"]),
+        (
+            "# ----\n# Web report\n# 20260501-20260514\n# ----\n\n" + PLAIN.replace("1250", '"1,250"'),
+            ["left out 4 lines above the table", "read 1,250 as 1250"],
+        ),
+        ("Visitor,,Money\n" + PLAIN, ["left out 1 line above the table"]),
+        (PLAIN.replace("spent\n", "spent\n,,EUR\n"), ["left out the line of units, 'EUR'"]),
+        (PLAIN.replace("spent\n", "spent\n,,-\n"), ["left out the line of units, '-'"]),
+        (PLAIN + "Total,,2230\n", ["left out the line 'Total'"]),
+        (PLAIN + "\nAll amounts in EUR\n", ["left out the line 'All amounts in EUR'"]),
+        (PLAIN.replace("1250", '"1,250"'), ["read 1,250 as 1250"]),
+        (PLAIN.replace("1250", "1250 €"), []),
+        (PLAIN.replace("1250", "１２５０"), []),
+        ("".join(f'"{line}"\n' for line in PLAIN.splitlines()), []),
+        (PLAIN.encode("utf-16"), []),
+        (",visitor,page,spent\n1,ann,A,980\n2,bob,B,1250\n3,cho,A,0\n", []),
+        ("visitor page spent\n1 ann A 980\n2 bob B 1250\n3 cho A 0\n", []),  # as R writes the names of rows
+    ],
+)
+def test_a_table_is_the_same_however_it_was_saved(tmp_path, content, remarks):
+    table = table_of(tmp_path, content)
+    assert table.frame.columns.tolist() == ["visitor", "page", "spent"]
+    assert table.frame.to_numpy(dtype=object).tolist() == ROWS
+    assert list(table.remarks) == remarks
+
+
+def test_a_comma_beside_semicolons_is_a_question(tmp_path):
+    """Read as 1.25, a bundle that brings 250 a visitor would lose against a single that brings 196."""
+    content = "offer;spent\nbundle;1,250\nsingle;980\n"
+    with pytest.raises(ValueError, match=r"holds 1,250: .* --decimal"):
+        table_of(tmp_path, content).numbers("spent")
+    assert table_of(tmp_path, content, decimal=".").numbers("spent").tolist() == [1250, 980]
+    assert table_of(tmp_path, content, decimal=",").numbers("spent").tolist() == [1.25, 980]
+
+
+def test_another_column_answers_the_question(tmp_path):
+    table = table_of(tmp_path, "offer;spent;price\nbundle;1,250;0,5\nsingle;980;12,25\n")
+    assert table.frame.to_numpy(dtype=object).tolist() == [["bundle", 1.25, 0.5], ["single", 980, 12.25]]
+    assert table.remarks == ("read 1,250 as 1.25",)
+
+
+def test_names_are_found_in_any_spelling_of_spaces_and_case(tmp_path):
+    table = table_of(tmp_path, "Visitor ID,PAGE\n1,A\n2,B\n")
+    assert (table.find("visitor_id"), table.find("page")) == ("Visitor ID", "PAGE")
+
+
+def test_a_file_without_names_says_so_and_how_to_name_columns(tmp_path):
+    table = table_of(tmp_path, "1,0,1,0,2\n0,1,1,0,1\n1,1,0,0,0\n0,0,1,1,2\n")
+    with pytest.raises(ValueError, match=r"has no column 'dose': .* numbers: 1, 2, 3, 4, 5"):
+        table.numbers("dose")
+    assert table.numbers("5").tolist() == [2, 1, 0, 2]
+
+
+def test_numbers_may_be_names(tmp_path):
+    assert table_of(tmp_path, "0,1\n1,0\n0,1\n1,1\n").frame.columns.tolist() == ["0", "1"]
+    assert table_of(tmp_path, "page,2025,2026\nA,3,5\nB,4,1\n").frame.columns.tolist() == ["page", "2025", "2026"]
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "cp1250", "cp1251", "cp932", "gb18030", "utf-16-le", "mac_roman"])
+def test_old_encodings_are_recognised_and_told(tmp_path, encoding):
+    cities = {
+        "cp1250": "Łódź Kraków Żary",
+        "cp1251": "Москва Казань Самара",
+        "cp932": "東京都に住む 大阪府に住む 横浜市に住む",
+        "gb18030": "北京市 上海市 天津市",
+    }
+    a, b, c = cities.get(encoding, "Zürich Köln Genève").split()
+    table = table_of(tmp_path, f"city,sold\n{a},1\n{b},2\n{c},3\n".encode(encoding))
+    assert table.frame["city"].tolist() == [a, b, c]
+    assert len(table.remarks) == 1 and table.remarks[0].startswith("read its letters as ")
+
+
+def test_what_counts_something_has_no_decimals(tmp_path):
+    table = table_of(tmp_path, "variant;visitors\nA;10.000\nB;10.040\n")
+    assert table.numbers("visitors", whole=True).tolist() == [10_000, 10_040]
+    with pytest.raises(ValueError, match=r"holds 10\.000: .* --decimal"):
+        table.numbers("visitors")

@@ -1,0 +1,115 @@
+"""Logs of other programs become the table that their documentation describes."""
+
+from __future__ import annotations
+
+import io
+import json
+
+import numpy as np
+import pytest
+
+from bandits.io.tables.logs import frame_of_log
+
+
+def read(text: str):
+    result = frame_of_log(text.encode())
+    assert result is not None
+    frame, remarks = result
+    return frame.to_dict("list"), remarks
+
+
+def test_text_of_vowpal_wabbit_has_a_line_for_each_visitor():
+    """The wiki's example: action:cost:probability | features."""
+    columns, remarks = read("1:2:0.4 | a c\n3:0.5:0.2 | b age:30\n2:1:0.3 |user city=paris b\n")
+    assert columns == {
+        "action": ["1", "3", "2"],
+        "reward": [-2, -0.5, -1],
+        "propensity": [0.4, 0.2, 0.3],
+        "a": [1, 0, 0],
+        "c": [1, 0, 0],
+        "b": [0, 1, 1],
+        "age": [0, 30, 0],
+        "city": ["", "", "paris"],
+    }
+    assert not remarks
+
+
+def test_text_of_vowpal_wabbit_may_have_a_line_for_each_arm():
+    visitor = "shared |User user={}\n{}|Action article=sports\n{}|Action article=music\n\n"
+    text = (
+        visitor.format("Tom", "0:-1:0.8 ", "") + visitor.format("Anna", "", "0:0:0.3 ") + visitor.format("Eve", "", "")
+    )
+    columns, remarks = read(text + visitor.replace("music", "food").format("Tom", "0:0:0.5 ", ""))
+    assert columns == {
+        "action": ["sports", "music"],
+        "reward": [1, 0],
+        "propensity": [0.8, 0.3],
+        "user": ["Tom", "Anna"],
+    }
+    assert ["2 of 3 visitors" in remark for remark in remarks] == [True]
+
+
+def test_json_of_vowpal_wabbit_is_read_without_visitors_who_saw_something_else():
+    def event(index: int, cost: float, **more):
+        arms = [{"_tag": name, "i": {"constant": 1, "id": name}} for name in ("latte", "mocha")]
+        shown = {"_label_cost": cost, "_label_probability": 0.25, "_label_Action": index + 1, "_labelIndex": index}
+        return json.dumps(shown | {"c": {"From": [{"weather": "sunny", "age": 30}], "_multi": arms}} | more)
+
+    lines = [event(0, -1.0), event(1, -0.0), event(1, 0, o=[{"ActionTaken": False}]), '{"RewardValue": 1}']
+    columns, _ = read("\n".join(lines))
+    assert columns == {
+        "action": ["latte", "mocha"],
+        "reward": [1, 0],
+        "propensity": [0.25, 0.25],
+        "weather": ["sunny", "sunny"],
+        "age": [30, 30],
+    }
+
+
+@pytest.mark.parametrize(
+    ("user", "pool", "known"),
+    [
+        ("2:0.25 6:0.75 1:1.000000", "|{} 2:0.3 1:1.000000", {"feature 2": [0.25, 0.25], "feature 6": [0.75, 0.75]}),
+        ("1 9", "|{}", {"feature 9": [1, 1]}),
+    ],
+    ids=["R6A", "R6B"],
+)
+def test_logs_of_yahoo_have_equal_chances_for_every_article_of_the_pool(user, pool, known):
+    arms = " ".join(pool.format(arm) for arm in ("7", "8", "9", "5"))
+    broken = f"12 2:0.29 0 |user {user} {arms}\n"
+    columns, _ = read(f"10 8 0 |user {user} {arms}\n11 5 1 |user {user} {arms}\n{broken}")
+    assert columns == {"action": ["8", "5"], "reward": [0, 1], "propensity": [0.25, 0.25], **known}
+
+
+def test_arrays_of_obp_are_read_without_running_what_a_file_may_hold():
+    file, context = io.BytesIO(), np.array([[0.5, 1.0], [1.5, 2.0]])
+    np.savez(file, action=[1, 0], reward=[0, 1], pscore=[0.5, 0.25], context=context, position=np.array(None))
+    result = frame_of_log(file.getvalue())
+    assert result[0].to_dict("list") == {
+        "action": [1, 0],
+        "reward": [0, 1],
+        "propensity": [0.5, 0.25],
+        "context 0": [0.5, 1.5],
+        "context 1": [1.0, 2.0],
+    }
+
+
+def test_costs_of_0_and_1_are_clicks_the_other_way_round():
+    columns, remarks = read("1:0:0.5 | a\n2:1:0.5 | a\n")
+    assert columns["reward"] == [1, 0]
+    assert ["0 counts as a click" in remark for remark in remarks] == [True]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "page,click\na,1\n",
+        "page|click\na|1\n",
+        '{"page": "a", "click": 1}\n',
+        "time:page:click\n1:a:0\n",
+        "a:b:c|d\n1:2:3|4\n",
+        "10:20:30|a|1\n10:20:31|b|0\n",
+    ],
+)
+def test_tables_are_not_taken_for_logs_of_other_programs(text):
+    assert frame_of_log(text.encode()) is None

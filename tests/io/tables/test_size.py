@@ -1,0 +1,49 @@
+"""A table that does not fit into the memory is refused at once, also if it is packed."""
+
+import gzip
+import io
+import zipfile
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from bandits.io.tables import size
+from bandits.io.tables.files import read_table
+from bandits.io.tables.number_files import read_numbers
+
+TEXT = b"page,spent\n" + b"A,1\n" * 500_000  # 2 MB
+
+
+def zipped():
+    sink = io.BytesIO()
+    with zipfile.ZipFile(sink, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.writestr("visits.csv", TEXT)
+    return sink.getvalue()
+
+
+def parquet():
+    sink = io.BytesIO()
+    pd.DataFrame({"page": "A", "spent": range(500_000)}).to_parquet(sink)
+    return sink.getvalue()
+
+
+@pytest.mark.parametrize("make", [lambda: TEXT, lambda: gzip.compress(TEXT), zipped, parquet])
+def test_what_does_not_fit_is_refused_with_both_sizes(tmp_path, monkeypatch, make):
+    (tmp_path / "visits").write_bytes(make())
+    assert len(read_table(tmp_path / "visits")) == 500_000
+    monkeypatch.setattr(size, "memory", lambda: 10e6)
+    with pytest.raises(ValueError, match=r"\d+\.\d GB of memory.* 0\.0 GB"):
+        read_table(tmp_path / "visits")
+
+
+def test_a_file_of_numbers_that_does_not_fit_is_refused_before_it_is_read(tmp_path, monkeypatch):
+    (tmp_path / "means.csv").write_bytes(b"1,2\n" * 500_000)
+    monkeypatch.setattr(size, "memory", lambda: 10e6)
+    monkeypatch.setattr(Path, "read_bytes", lambda path: pytest.fail("it was read"))
+    with pytest.raises(ValueError, match=r"means\.csv: .* GB of memory"):
+        read_numbers(tmp_path / "means.csv")
+
+
+def test_the_memory_is_that_of_the_machine_at_most():
+    assert 1e8 < size.memory() < 1e14
