@@ -38,7 +38,7 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
     "bandits.scheduler": ("Settings",),
     "bandits.runs.until_separated": None,
     "bandits.analysis.results.log": None,
-    "bandits.analysis.results.cells": ("CellFacts",),
+    "bandits.analysis.results.cells": ("CellInfo",),
     "bandits.neural.experiment": None,
     "bandits.neural.batch": None,
     "bandits.analysis.results.trial_log": None,

@@ -17,7 +17,7 @@ from ..scheduler.gpus import slots_of
 from ..scheduler.ray_backend import RayBackend
 from ..scheduler.run_jobs import Outcome
 from ..scheduler.settings import Settings
-from ..scheduler.task_queue import Agenda
+from ..scheduler.task_queue import TaskQueue
 from ..scheduler.tasks import Result, Task
 from ..scheduler.worker import IdleWorkers, Worker, WorkerEnded
 from ..simulation.wrappers.shuffled_arms import Shuffled
@@ -77,7 +77,7 @@ def reach_ray(address: str) -> None:
         os.environ.setdefault("RAY_AUTH_MODE", "token")
 
 
-def measured(self: Agenda) -> bool:
+def measured(self: TaskQueue) -> bool:
     return all(backlog.estimate and backlog.estimate.measured for backlog in self._backlogs.values())
 
 

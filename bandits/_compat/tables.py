@@ -83,7 +83,8 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     | _in("analysis.report.document", "as_list document images section trouble")
     | _in(".results", "drawings took"),
     "analysis.results.trials.variants": _in("analysis.results.trials.variants", Arm="Variant", arms_of="variants_of"),
-    "analysis.results.cells": _in("analysis.results.several_runs", told_apart="as_one_run"),
+    "analysis.results.cells": _in("analysis.results.several_runs", told_apart="as_one_run")
+    | _in("analysis.results.cells", CellFacts="CellInfo"),
     "analysis.results.trials.claims": _in("analysis.results.trials.claims", Answer="Outcome", answers="outcomes_of"),
     "analysis.results.families": _in("analysis.results.families", Place="Point"),
     "analysis.results.identification": _in(".results", "apart"),
@@ -106,7 +107,26 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "simulation.wrappers.shuffled_arms": _in("simulation.wrappers.shuffled_arms", told_apart="why_not_shuffled"),
     "io.store.checksums": _in("io.store.checksums", seal="with_checksum", unseal="verified"),
     "_text.comparisons": _in("_text.comparisons", answer_line="claim_line"),
-    "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED"),
+    "scheduler.task_queue": _in("scheduler.task_queue", Agenda="TaskQueue"),
+    "scheduler.isolated_call": _in("scheduler.isolated_call", Apart="IsolatedCall"),
+    "simulation.validation": _in("simulation.validation", Referee="RoundValidator"),
+    "simulation.delays.queues": _in(
+        "simulation.delays.queues",
+        OneByOne="RandomDelayQueue",
+        Parcel="DelayedRewards",
+        Post="DelayQueue",
+        Together="ConstantDelayQueue",
+    ),
+    "simulation.delays.round_state": _in("simulation.delays.round_state", Reminder="RoundState"),
+    "simulation.delays.masked_update": _in("simulation.delays.masked_update", Withheld="MaskedUpdate"),
+    "simulation.delays.arm_reset": _in("simulation.delays.arm_reset", Renewal="ArmReset"),
+    "simulation.delays.agent": _in("simulation.delays.agent", Late="DelayedAgent"),
+    "simulation.wrappers.slate": _in("simulation.wrappers.slate", Places="SlateAgent"),
+    "analysis.statistics.intervals": _in(
+        "analysis.statistics.intervals", efficient="pareto_mask", no_surer="cap_by_p_values"
+    ),
+    "applications.ab_testing.z_test": _in("applications.ab_testing.z_test", times_as_many="sample_size_factor"),
+    "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED") | _in(".theory", "solve"),
     "theory.simplex_batch": _in(".theory", "solve_lanes"),
 }
 
@@ -192,8 +212,10 @@ CALLS: dict[
         "Reader.tables": (".results:tables", 1, "str"),
     },
     "analysis.results.trials.summaries": {"direction": _ARMS, "ranked": _ARMS},
-    "scheduler.backends": {"execute": {"task": "self"}},
+    "scheduler.backends": {"execute": {"task": "self"}, "run_tasks": {"agenda": "queue"}},
+    "simulation.compiled_loop": {f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")},
     "scheduler.calls": {"answer": {"call": "self"}},
+    "scheduler.news": {"telling": {"agenda": "queue"}},
     "scheduler.run_jobs": {"Outcome.__init__": (".playing:work_done", 3, "dict")},
     "scheduler.tasks": {"execute": {"task": "self"}},
     "scheduler.worker": {"execute_in_time": {"order": "work"}, "Worker.send": {"order": "work"}},
@@ -223,7 +245,7 @@ ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter 
     "analysis.plots.panels": {"Grid.said": "caption"},
     "analysis.results.families": {"Families.places": "points"},
     "analysis.results.reader": {"Reader.blocks": "arrays"},
-    "scheduler.task_queue": {"Agenda.measured": ".playing:measured"},
+    "scheduler.task_queue": {"TaskQueue.measured": ".playing:measured"},
     "scheduler.jobs": {"Job.news": "progress_note"},
     "scheduler.ray_backend": {"RayBackend.name": ".playing:ray_name"},
     "scheduler.run_jobs": {"Outcome.done": ".playing:done", "Outcome.seconds": ".playing:seconds"},

@@ -20,7 +20,7 @@ from .._text.numbers import number
 from .._text.terminal import rich_line, say
 from .._text.wording import count
 from ..analysis.plots.heights import height_of
-from ..analysis.results.cells import CellFacts, by_environment
+from ..analysis.results.cells import CellInfo, by_environment
 from ..analysis.results.log import Curve, Log, load_regret
 from ..errors import UsageError
 from .tables import print_summary
@@ -51,7 +51,7 @@ class Look:
         return sum(curve.replications for curve in self.curves.values())
 
     @property
-    def environments(self) -> dict[str, list[CellFacts]]:
+    def environments(self) -> dict[str, list[CellInfo]]:
         """Cells by environment, in order."""
         return by_environment(self.log.cells)
 
@@ -136,7 +136,7 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     return Group(*parts)
 
 
-def _panel(now: Look, cells: list[CellFacts], width: int, height: int) -> Iterator[Text]:
+def _panel(now: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
     known = {facts.agent: now.curves[facts.cell] for facts in cells if now.curves[facts.cell].replications}
     colours = {facts.agent: COLOURS[i % len(COLOURS)] for i, facts in enumerate(cells)}
     if known:
@@ -151,7 +151,7 @@ def _panel(now: Look, cells: list[CellFacts], width: int, height: int) -> Iterat
         )
 
 
-def _state(facts: CellFacts, curve: Curve) -> str:
+def _state(facts: CellInfo, curve: Curve) -> str:
     reached = "no replication yet" if not curve.replications else number(float(curve.mean[-1]))
     if curve.replications > 1:
         reached += f" ± {number(float(curve.half_width[-1]), 2)}"

@@ -9,7 +9,7 @@ import pyarrow as pa
 
 from ..errors import PlayError, RunFolderError
 from ..io.store.run_folder import Part, RunFolder, missing_ranges
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
 from ..scheduler.run_jobs import Failure
@@ -67,7 +67,7 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
 
 
 def changed(
-    folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], progress: Progress, apart: Apart
+    folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], progress: Progress, apart: IsolatedCall
 ) -> dict[str, tuple[str, str]]:
     """Play finished replications of half-finished cells again; like `Continued.others`, those that come out otherwise.
 
@@ -99,7 +99,7 @@ def _user_parts(cell: AnyCell) -> list[str]:
     return [part.full_label for part in vars(cell).values() if isinstance(part, Spec) and not part.built_in]
 
 
-def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: Apart, beside: int = 15) -> bool:
+def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: IsolatedCall, beside: int = 15) -> bool:
     """Whether a job repeats the first ``1 + beside`` replications of its first part, and of its last one.
 
     One version of the code wrote a whole part, so its beginning stands for all of it.

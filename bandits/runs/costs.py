@@ -16,7 +16,7 @@ from ..errors import UsageError
 from ..scheduler.backends import choose_backend
 from ..scheduler.declaration import Declaration
 from ..scheduler.gpus import slots_of
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
@@ -78,7 +78,7 @@ def predict(
     from .trial_costs import measure_trials  # every run imports this file, and few need the neural part
 
     settings, progress = settings or Settings(), progress or SilentProgress()
-    with Apart(settings.task_timeout, progress) as apart:
+    with IsolatedCall(settings.task_timeout, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
         estimates, measured = (measure_trials if experiment.horizon is None else _measure)(jobs, apart, progress)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
@@ -103,7 +103,7 @@ def predict(
     )
 
 
-def _measure(jobs: Sequence[Any], apart: Apart, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
+def _measure(jobs: Sequence[Any], apart: IsolatedCall, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
     """Play some rounds of simulations: what each job costs, and the estimates that were measured."""
     groups = grouped(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
     chosen = _to_measure(groups, len(jobs))

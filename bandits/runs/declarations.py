@@ -14,7 +14,7 @@ from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one
 from ..io.plugins.trust import load_plugins_of
 from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
 from ..simulation.specs import Spec, SpecKind
@@ -38,7 +38,7 @@ class Planned:
     table: pa.Table
 
 
-def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False, workers: int = 1) -> Planned:
+def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = False, workers: int = 1) -> Planned:
     """Plan an experiment, which constructs its agents and environments.
 
     An agent whose constructor ends or blocks its process is planned all the same: it costs its own cells only, which
@@ -61,7 +61,7 @@ def planned(experiment: Declaration, apart: Apart, *, lenient: bool = False, wor
     return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
 
 
-def _breaks(experiment: Declaration, apart: Apart) -> bool:
+def _breaks(experiment: Declaration, apart: IsolatedCall) -> bool:
     """Whether constructing what it declares ends or blocks a process."""
     try:
         apart("constructing agents one by one", _plan, experiment)

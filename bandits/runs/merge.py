@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ..analysis.results.cells import CellFacts, read_facts
+from ..analysis.results.cells import CellInfo, read_facts
 from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, union
 from ..errors import RunFolderError
 from ..io.store.parts import encode, identity, missing_ranges, without_overlaps
@@ -117,7 +117,7 @@ def _settings(facts: Mapping[str, Any]) -> dict[str, Any]:
     return declared | {"streams": facts["streams"]}
 
 
-def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellFacts], sizes: Mapping[str, int]) -> None:
+def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes: Mapping[str, int]) -> None:
     """Refuse cells that no run can have together, and seeds with gaps: nothing could fill them later."""
     labels = set()
     for cell in cells:
@@ -141,7 +141,7 @@ def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellFacts], sizes
                 )
 
 
-def _row(row: dict[str, Any], cell: CellFacts, sizes: Mapping[str, int]) -> dict[str, Any]:
+def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[str, Any]:
     """The row of cells.parquet for a cell, from that of its first seed. Bounds go where seeds have different ones."""
     if len(sizes) == 1:
         return row

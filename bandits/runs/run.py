@@ -17,7 +17,7 @@ from typing import Any
 from ..errors import BanditsError, RunFolderError, StoreError
 from ..io.store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_of_failures
 from ..scheduler.declaration import Declaration
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.processes import held_back, stop_workers_here, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
@@ -76,7 +76,7 @@ def start(
     """
     stop_workers_here()
     settings, progress = settings or Settings(), progress or bars_on_terminal(experiment.horizon)
-    with Apart(settings.task_timeout, progress) as apart:
+    with IsolatedCall(settings.task_timeout, progress) as apart:
         plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
     facts = {
@@ -145,7 +145,7 @@ def resume(
     settings = settings or Settings()
     if part := settings.part or facts.get("part"):
         facts["part"], settings = list(part), replace(settings, part=tuple(part))
-    with Apart(settings.task_timeout, progress) as apart:
+    with IsolatedCall(settings.task_timeout, progress) as apart:
         run = _Writer(folder, facts, experiment, settings, progress, batch).resume(apart)
     warn_of_failures([folder], stacklevel=2)
     return run
@@ -184,7 +184,7 @@ class _Writer:
     progress: Progress
     batch: int | None
 
-    def resume(self, apart: Apart) -> Run:
+    def resume(self, apart: IsolatedCall) -> Run:
         """Find the cells that can go on, set damaged parts aside, and play. A finished run is not even locked."""
         folder, facts, replications = self.folder, self.facts, self.experiment.replications
         plan = planned(self.experiment, apart, lenient=True, workers=self.settings.workers_here)

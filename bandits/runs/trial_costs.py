@@ -9,14 +9,16 @@ from ..errors import BadParameter, PlayError
 from ..neural.training.training_job import TrainingJob
 from ..neural.trial_cells import properties_of
 from ..neural.trial_job import TrialJob
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress
 
 __all__ = ["measure_trials"]
 
 
-def measure_trials(jobs: Sequence[Job], apart: Apart, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
+def measure_trials(
+    jobs: Sequence[Job], apart: IsolatedCall, progress: Progress
+) -> tuple[list[Estimate], list[Estimate]]:
     """Run a batch of each variant, on one of its tasks, after training the models that it needs.
 
     Returns:
@@ -55,7 +57,9 @@ def _variant(job: TrialJob) -> Hashable:
     return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in same})
 
 
-def _train(jobs: Sequence[TrainingJob], needed: set[str], apart: Apart, progress: Progress) -> dict[str, Estimate]:
+def _train(
+    jobs: Sequence[TrainingJob], needed: set[str], apart: IsolatedCall, progress: Progress
+) -> dict[str, Estimate]:
     """Train what is needed. Other models that the cache lacks take as long for a step as those of their recipe did."""
     for job in reversed(jobs):  # each stands after those that it needs
         needed = needed | set(job.requires if job.key in needed else ())

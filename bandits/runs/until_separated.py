@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from .._text.wording import count
-from ..analysis.results.cells import CellFacts
+from ..analysis.results.cells import CellInfo
 from ..analysis.results.log import load_regret
 from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
@@ -163,7 +163,7 @@ def _go_on(
     return replace(run, wall_s=time.monotonic() - begun)
 
 
-def _line(n: int, pairs: Sequence[tuple[CellFacts, CellFacts]], verdicts: Sequence[Verdict]) -> str:
+def _line(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts: Sequence[Verdict]) -> str:
     settled = sum(verdict.state != "open" for verdict in verdicts)
     left = [f"{a.agent} and {b.agent}" for (a, b), v in zip(pairs, verdicts, strict=True) if v.state == "open"]
     more = f"; open: {', '.join(left[:3])}{f' and {len(left) - 3} more' if len(left) > 3 else ''}" if left else ""

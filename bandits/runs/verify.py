@@ -11,7 +11,7 @@ import numpy as np
 from ..analysis.results.cells import contradictions
 from ..errors import PlayError, RunFolderError
 from ..io.store.run_folder import Part, RunFolder
-from ..scheduler.isolated_call import Apart
+from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Job, Replayed
 from ..scheduler.settings import Settings
 from ..version import __version__
@@ -77,7 +77,7 @@ def verify(
     settings = settings or Settings()
     other_version = facts["versions"].get("bandits") != __version__
     hint = f"{begun_by(facts)} began the run: what plays there may have changed since then" if other_version else ""
-    with Apart(settings.task_timeout) as apart:
+    with IsolatedCall(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)
         jobs = {job.key: job for job in experiment.jobs(cells, settings, None)}
@@ -97,7 +97,7 @@ def verify(
     return findings
 
 
-def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int, apart: Apart) -> Finding:
+def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int, apart: IsolatedCall) -> Finding:
     """Play a sample of the replications that parts hold, and compare."""
     present = [r for part in parts for r in range(part.first, part.last + 1, job.block)]
     chosen = _spread(present, sample) if job.cell.replays else []

@@ -17,7 +17,7 @@ from .gpus import slots_of
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
 from .settings import Settings
-from .task_queue import Agenda
+from .task_queue import TaskQueue
 from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
 
@@ -36,14 +36,14 @@ def choose_backend(settings: Settings, seconds: float, isolated: bool = False) -
 
 
 def run_tasks(
-    agenda: Agenda, settings: Settings, gpu_share: float, isolated: bool, say: Callable[[str], None]
+    queue: TaskQueue, settings: Settings, gpu_share: float, isolated: bool, say: Callable[[str], None]
 ) -> Generator[tuple[str, Result]]:
-    """Run the agenda, and yield each result with the name of its backend. The caller settles it with the agenda.
+    """Run the queue, and yield each result with the name of its backend. The caller settles it with the queue.
 
     What begins in this process goes on in a pool once that pays for what is left.
 
     Args:
-        agenda: The work.
+        queue: The work.
         settings: What was asked for.
         gpu_share: Share of a GPU that a task takes: on this machine there is at most one process for each share.
         isolated: Whether to run nothing in this process; "serial" then uses one worker.
@@ -54,15 +54,15 @@ def run_tasks(
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
 
     def next_task(after: Task | None = None) -> Task | None:
-        if name == "serial" and choose_backend(settings, agenda.seconds, isolated) != "serial":
+        if name == "serial" and choose_backend(settings, queue.seconds, isolated) != "serial":
             return None
-        return agenda.next(workers, after)
+        return queue.next(workers, after)
 
-    while agenda:
-        name = choose_backend(settings, agenda.seconds, isolated)
+    while queue:
+        name = choose_backend(settings, queue.seconds, isolated)
         workers = 1 if name == "serial" else settings.worker_count
         if name != "serial":
-            predicted = "" if agenda.guessed or not agenda.seconds else f", about {duration(agenda.seconds / workers)}"
+            predicted = "" if queue.guessed or not queue.seconds else f", about {duration(queue.seconds / workers)}"
             say(f"{name} backend{predicted}")
         if name == "ray":
             results = RayBackend(workers, settings.ray_address, user_code(), say).run(next_task)
@@ -123,4 +123,4 @@ def _result_of(worker: Worker) -> Result:
         result: Result = worker.receive()
     except WorkerEnded as end:
         return Result(task, None, cause=str(end), details=end.traceback or None, died=not end.timed_out)
-    return replace(result, task=task)  # the agenda's own object, not the copy that came back
+    return replace(result, task=task)  # the queue's own object, not the copy that came back

@@ -16,12 +16,12 @@ from .calls import Call
 from .progress import Progress, SilentProgress
 from .worker import Worker, WorkerEnded
 
-__all__ = ["Apart"]
+__all__ = ["IsolatedCall"]
 
 PATIENCE_S = 60.0  # after which the user reads what takes so long
 
 
-class Apart:
+class IsolatedCall:
     """Calls functions in a process that it keeps until the end of a ``with`` statement.
 
     Args:
@@ -37,7 +37,7 @@ class Apart:
         self._code = user_code() if code is None else code
         self._worker: Worker | None = None
 
-    def __enter__(self) -> Apart:
+    def __enter__(self) -> IsolatedCall:
         return self
 
     def __exit__(self, *error: object) -> None:

@@ -20,7 +20,7 @@ from .jobs import Job
 from .processes import prepare_processes
 from .progress import Progress
 from .settings import Settings
-from .task_queue import Agenda
+from .task_queue import TaskQueue
 from .tasks import Result
 
 __all__ = ["Failure", "Outcome", "run_jobs", "total_timing"]
@@ -94,14 +94,14 @@ def run_jobs(
         return outcome
     if settings.backend in ("auto", "pool") and settings.worker_count > 1:
         prepare_processes({job.imports for job in todo} - {""})
-    agenda = Agenda(missing, settings.task_timeout)
+    queue = TaskQueue(missing, settings.task_timeout)
     risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
-    results = run_tasks(agenda, settings, max(job.gpus for job in todo), risky and user_code().travels, progress.say)
+    results = run_tasks(queue, settings, max(job.gpus for job in todo), risky and user_code().travels, progress.say)
     try:
-        with _explaining_waits(agenda, progress), closing(results):
+        with _explaining_waits(queue, progress), closing(results):
             for backend, result in results:
                 outcome.backend = backend
-                if (settled := agenda.settle(result)) is not None:
+                if (settled := queue.settle(result)) is not None:
                     _record(settled, folder, outcome, progress)
                     on_part(outcome)
     except BackendLost as error:
@@ -109,7 +109,7 @@ def run_jobs(
         outcome.interrupted = True
     except KeyboardInterrupt:
         outcome.interrupted = True
-    outcome.waiting = agenda.waiting
+    outcome.waiting = queue.waiting
     return outcome
 
 
@@ -137,14 +137,14 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
 
 
 @contextmanager
-def _explaining_waits(agenda: Agenda, progress: Progress) -> Iterator[None]:
+def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
     """Look at the running tasks every second, and say each reason for a wait once."""
     over, start = threading.Event(), time.time()
 
     def watch() -> None:
         seen = set[str]()
         while not over.wait(1.0):
-            for line in _reasons_to_wait(agenda, start):
+            for line in _reasons_to_wait(queue, start):
                 if line not in seen:
                     seen.add(line)
                     progress.say(line)
@@ -156,9 +156,9 @@ def _explaining_waits(agenda: Agenda, progress: Progress) -> Iterator[None]:
         over.set()
 
 
-def _reasons_to_wait(agenda: Agenda, start: float) -> Iterator[str]:
+def _reasons_to_wait(queue: TaskQueue, start: float) -> Iterator[str]:
     """That code is compiled, that a task is late, and how far it is."""
-    for task, since in tuple(agenda.running.values()):
+    for task, since in tuple(queue.running.values()):
         age, label = time.monotonic() - since, task.job.label
         if task.measure and age > _SHORT_WAIT_S:
             yield f"{task.job.preparing} {label}"

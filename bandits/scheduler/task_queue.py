@@ -1,4 +1,4 @@
-"""What is to be done next: jobs are measured, cut into tasks by what was measured, and tried again where a worker died.
+"""Task queue of a run: profile each job, split it into tasks, and retry tasks whose worker died.
 
 Measuring is a task like any other. So it runs where playing does: on all workers at once, while jobs that are ready
 already play, and outside of the process that writes the log. What cannot be cut is not measured, unless to find out
@@ -17,7 +17,7 @@ from itertools import chain, islice, pairwise
 from .jobs import Estimate, Job
 from .tasks import Result, Task
 
-__all__ = ["MAX_ROWS", "Agenda", "cut", "task_seconds"]
+__all__ = ["MAX_ROWS", "TaskQueue", "cut", "task_seconds"]
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
@@ -52,7 +52,7 @@ class _Backlog:
         return sum(count for _, count in self.ranges) * self.estimate.seconds if self.estimate else 0.0
 
 
-class Agenda:
+class TaskQueue:
     """The work of a run, handed out task by task.
 
     Args:

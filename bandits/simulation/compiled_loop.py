@@ -14,7 +14,7 @@ from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.kernels import count_pulls, inline
 from ..protocol import Agent, Environment, RoundKernels, method
 from .record import Record, add_round
-from .validation import Referee, first_invalid
+from .validation import RoundValidator, first_invalid
 
 __all__ = ["CompiledLoop", "is_worth_compiling"]
 
@@ -39,7 +39,7 @@ class CompiledLoop:
         n_arms: Number of arms K.
         size: Number of replications B.
         record: Adds up the rounds.
-        referee: Says what is wrong with an action.
+        validator: Says what is wrong with an action.
     """
 
     def __init__(
@@ -49,14 +49,16 @@ class CompiledLoop:
         n_arms: int,
         size: int,
         record: Record,
-        referee: Referee,
+        validator: RoundValidator,
     ) -> None:
-        self._environment, self._agent, self._n_arms, self._referee = environment, agent, n_arms, referee
+        self._environment, self._agent, self._n_arms, self._validator = environment, agent, n_arms, validator
         self._outcome = (empty(size), empty(size), *record.totals)
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
 
     @staticmethod
-    def of(environment: Environment, agent: Agent, size: int, record: Record, referee: Referee) -> CompiledLoop | None:
+    def of(
+        environment: Environment, agent: Agent, size: int, record: Record, validator: RoundValidator
+    ) -> CompiledLoop | None:
         """None unless both have kernels, and a round is no more than an arm and its reward."""
         problem = environment.problem
         if problem.context or problem.absent or problem.n_places or problem.n_learners:
@@ -64,7 +66,7 @@ class CompiledLoop:
         if method(environment, "refuse") or method(agent, "answer"):
             return None
         step, player = _unless_overridden(environment, "round_kernel"), _unless_overridden(agent, "round_kernels")
-        return CompiledLoop(step, player, problem.n_arms, size, record, referee) if step and player else None
+        return CompiledLoop(step, player, problem.n_arms, size, record, validator) if step and player else None
 
     def play(self, t: int, checkpoint: int) -> int:
         """Play on after round t, up to the checkpoint at most; return the last round played, t if the agent cannot."""
@@ -74,7 +76,7 @@ class CompiledLoop:
         step = self._environment()
         loop = _compose(agent.act.func, step.func, agent.learn.func)
         if not loop(agent.act.args, step.args, agent.learn.args, t, last, self._n_arms, agent.action, *self._outcome):
-            self._referee.action(agent.action)
+            self._validator.action(agent.action)
         return last
 
 

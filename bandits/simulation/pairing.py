@@ -1,7 +1,7 @@
 """An agent meets an environment: whether it can play, what it gets to know, and what stands between the two.
 
-The loop knows one kind of agent. Lists (`Places`), late rewards (`Late`) and shuffled arms (`Shuffled`) are each an
-agent around another one, in this order from the inside, so that any of them works with any other.
+The loop knows one kind of agent. Lists (`SlateAgent`), late rewards (`DelayedAgent`) and shuffled arms (`Shuffled`) are
+each an agent around another one, in this order from the inside, so that any of them works with any other.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import Any
 from ..errors import BadParameter, UnsupportedProblem
 from ..protocol import Abilities, Problem, Traits, method
 from ..registry import entries, lookup
-from .delays.agent import Late
+from .delays.agent import DelayedAgent
 from .delays.schedule import Arrivals
 from .specs import Spec
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
-from .wrappers.slate import Places
+from .wrappers.slate import SlateAgent
 
 __all__ = ["build_for", "build_player", "problem_for"]
 
@@ -57,7 +57,7 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         raise BadParameter(f"the arms of {spec.label} cannot be shuffled: new ones replace them")
     if can.learns_from and (spec.arrivals or method(player, "played") or renewed):
         _check_late(agent, spec, player, problem, horizon)
-        player = Late(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
+        player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
     if shuffle_arms and not can.is_oracle:
         if reason := why_not_shuffled(problem):
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
@@ -69,7 +69,7 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     """Construct the agent; one that plays one arm at a time is asked once for each place of a list."""
     if problem.n_places is None or lookup("agent", agent.name).abilities.plays_lists:
         return agent.build(problem, streams.for_agent())
-    places = Places(problem, streams.size)
+    places = SlateAgent(problem, streams.size)
     player = agent.build(places.problem, streams.for_agent())
     if method(player, "played"):
         raise UnsupportedProblem(

@@ -11,13 +11,13 @@ from ..numerics.arrays import IntArray
 from ..numerics.kernels import kernel
 from ..protocol import Feedback, Problem
 
-__all__ = ["Referee", "first_invalid"]
+__all__ = ["RoundValidator", "first_invalid"]
 
 _INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with these takes a third of the time
 _NOTHING: Any = object()  # not None, which an agent may return by mistake
 
 
-class Referee:
+class RoundValidator:
     """Knows the shapes of a batch, and refuses others.
 
     Most agents and environments return the same arrays in every round, with other numbers. An array that has passed is

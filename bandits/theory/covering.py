@@ -28,7 +28,7 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
     lower, rates = np.concatenate([np.zeros(n), need * row_scale]), np.concatenate([cost * column_scale, np.zeros(m)])
     unit = power_of_2(lower.max())
     work, age = simplex.new_work(m, n), np.array([-1, 0])
-    if simplex.solve(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
+    if simplex.solve_in_work(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
         return None
     return work.c * column_scale * unit, work.y * row_scale
 

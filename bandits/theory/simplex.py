@@ -27,7 +27,7 @@ from ..numerics.kernels import copy_matrix, copy_vector, inline, kernel
 
 LabelArray = NDArray[np.uint32]  # unsigned: an index that cannot be negative needs no check for it
 
-__all__ = ["FAILED", "INVALID", "RESTARTED", "SOLVED", "LabelArray", "Work", "new_work", "solve"]
+__all__ = ["FAILED", "INVALID", "RESTARTED", "SOLVED", "LabelArray", "Work", "new_work"]
 
 SOLVED, RESTARTED, FAILED, INVALID = 0, 1, 2, 3
 
@@ -57,7 +57,7 @@ class Work(NamedTuple):
 
 @kernel
 def new_work(m: int, n: int) -> Work:
-    """Arrays without content: the first `solve` in them needs a negative age."""
+    """Arrays without content: the first `solve_in_work` in them needs a negative age."""
     basic, nonbasic = np.empty(m, dtype=np.uint32), np.empty(n, dtype=np.uint32)
     x, d, c, y = np.empty(m), np.empty(n), np.empty(n), np.empty(m)
     return Work(np.empty((m, n)), basic, nonbasic, x, d, c, y, np.empty(m + n), np.empty(max(m, n)))
@@ -252,7 +252,7 @@ def start(matrix: FloatArray, tableau: FloatArray, basic: LabelArray, nonbasic: 
 
 
 @inline
-def solve(
+def solve_in_work(
     matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cost: FloatArray, age: IntArray, work: Work
 ) -> int:
     """Solve one program from where the last one ended, or from the start where ``age[0]`` is negative or large.

@@ -17,7 +17,7 @@ import numpy as np
 
 from ..numerics.arrays import FloatArray, IntArray, zeros
 from ..numerics.kernels import argmax, copy_matrix, copy_vector, exp, kernel, lean_kernel, unsigned
-from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve
+from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve_in_work
 
 __all__ = ["Program", "State", "new_room", "new_state", "solve_listed"]
 
@@ -276,7 +276,7 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
         growth = exp(0.5 * (left + right)) if step else 0.0
         if blind and not write_blind_needs(growth, leader, gap, least, open_row, row_scale, lower):
             continue
-        status = max(status, solve(program.matrix, program.transposed, lower, cost, age, work))
+        status = max(status, solve_in_work(program.matrix, program.transposed, lower, cost, age, work))
         falls = blind and blind_slope(growth, leader, least, row_scale, lower, work.y) < 0.0
         if status == FAILED or (step == 0 and not falls):
             break

@@ -32,7 +32,7 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
         for j in range(n):
             price[j] = rate[j, b] if j < n - 1 else 1.0
         age[0] = -1
-        if simplex.solve(matrix, transposed, lower, price, age, work) == simplex.FAILED:
+        if simplex.solve_in_work(matrix, transposed, lower, price, age, work) == simplex.FAILED:
             return b
         for k in range(n_arms):
             plan[k, b] = work.y[k]

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Feedback, Problem, Streams, environment
-from bandits.simulation.delays.agent import Late
+from bandits.simulation.delays.agent import DelayedAgent
 from bandits.simulation.delays.schedule import Arrivals
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
@@ -46,7 +46,7 @@ def plays_by_what_has_arrived() -> Callable[..., None]:
     def check(cls: type, index: Callable[..., float], **parameters: float) -> None:
         n_arms, horizon, size = 3, 150, 4
         problem, law = Problem(n_arms=n_arms, horizon=horizon), Arrivals(delay="exponential:5", missing=0.4)
-        it = Late(cls(problem, Streams(0, size), **parameters), problem, law, Streams(1, size), horizon)
+        it = DelayedAgent(cls(problem, Streams(0, size), **parameters), problem, law, Streams(1, size), horizon)
         rewards = np.random.default_rng(1).normal(size=(horizon + 1, n_arms, size))
         sent: list[list[tuple[int, int, float]]] = [[] for _ in range(size)]
         for t in range(1, horizon + 1):

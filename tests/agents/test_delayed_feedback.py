@@ -13,7 +13,7 @@ from bandits import Problem, Streams, agent, environment, register_agent, regist
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.cell import Cell
-from bandits.simulation.delays.masked_update import Withheld
+from bandits.simulation.delays.masked_update import MaskedUpdate
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 HORIZON, SIZE, SEED = 60, 6, 3
@@ -108,8 +108,8 @@ def assert_need_not_learn(cell: Cell):
             return lambda t, action, feedback: player.update(
                 t, action, replace(feedback, observations=np.where(seen[t], feedback.observations, np.nan))
             )
-        withheld = Withheld(player, problem, SIZE)
-        return lambda t, action, feedback: withheld.update(t, action, feedback, seen[t])
+        masked_update = MaskedUpdate(player, problem, SIZE)
+        return lambda t, action, feedback: masked_update.update(t, action, feedback, seen[t])
 
     together = play(SIZE, 0, some)
     for first in range(0, SIZE, 2):

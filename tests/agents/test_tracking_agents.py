@@ -13,7 +13,7 @@ from scipy import stats
 from bandits import Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 from bandits.experiments import WORKED_INSTANCES as INSTANCES
-from bandits.simulation.delays.agent import Late
+from bandits.simulation.delays.agent import DelayedAgent
 from bandits.simulation.delays.schedule import Arrivals
 from bandits.theory.information_lp import lower_bound
 
@@ -134,7 +134,7 @@ def test_a_round_of_exploration_counts_once_when_its_reward_is_late(name, instan
     """All that a round was is known again when its reward arrives, twenty rounds together."""
     env = INSTANCES[instance].build(Streams(5, 4))
     player, explored = agent(name).build(env.problem, Streams(5, 4)), np.zeros(4)
-    late = Late(player, env.problem, Arrivals(batch_every=20), Streams(5, 4), rounds)
+    late = DelayedAgent(player, env.problem, Arrivals(batch_every=20), Streams(5, 4), rounds)
     (explores,) = player.remembers  # the name of an array that is 1 where the round explores
     for t in range(1, rounds + 1):
         action = late.act(t)

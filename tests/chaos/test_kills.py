@@ -29,7 +29,7 @@ from bandits.simulation.job import SimulationJob
 STUDY = '''
 """Tasks of some milliseconds, so that a kill always meets some of them."""
 from bandits import Experiment, agent, environment
-from bandits.scheduler import agenda
+from bandits.scheduler import task_queue
 
 task_queue.TASK_SECONDS = 0.02
 EXPERIMENT = Experiment(

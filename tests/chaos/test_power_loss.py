@@ -23,7 +23,7 @@ SECONDS = 8  # run.json is replaced every five, and with it all before it is saf
 RUN = """
 import sys, time
 from bandits import Experiment, agent, environment
-from bandits.scheduler import agenda
+from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.runs import start
 from bandits.scheduler import Settings
@@ -39,7 +39,7 @@ study = Experiment(
     horizon=20,
     replications=300,
 )
-agenda.MAX_ROWS = 100
+task_queue.MAX_ROWS = 100
 start(study, sys.argv[1], Settings("serial"), Slow())
 """
 

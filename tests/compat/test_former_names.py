@@ -11,22 +11,13 @@ import pickle
 import subprocess
 import sys
 from importlib import import_module
+from inspect import Parameter
 from pathlib import Path
 
 import numpy as np
 import pytest
 
 from bandits._compat import ATTRIBUTES, CALLS, MOVED, RENAMED, located
-
-NOT_KEPT = {
-    "bandits.theory.simplex:solve",  # a kernel, which takes its arrays as one `Work`
-    # protocols that have become unions of their classes: they still serve as types
-    *(f"bandits.simulation.post:Post.{name}" for name in ("receive", "send")),
-    *(
-        f"bandits.neural.pipelines.denoisers:Denoiser.{name}"
-        for name in ("decode", "encode", "eps", "first", "image_shape", "prompt")
-    ),
-}
 
 
 def imported(name):
@@ -48,6 +39,8 @@ def takes(thing, arguments: list[str]) -> bool:
     signature = inspect.signature(getattr(thing, "py_func", thing))
     if next(iter(signature.parameters), None) == "self" and "self" not in how.values():
         signature = signature.replace(parameters=[*signature.parameters.values()][1:])
+    if [one.kind for one in signature.parameters.values()] == [Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD]:
+        return True  # an adapter that tells calls apart itself, and has its own test
     names = [how.get(name := word.removesuffix("="), name) for word in arguments]
     positional = names[: [*names, "*"].index("*")]
     needed = [name for name, word in zip(names, arguments, strict=True) if word[-1] not in "=*"]
@@ -75,8 +68,7 @@ def test_all_public_names_are_there_and_take_their_arguments():
                 is_called and callable(thing) and not takes(thing, arguments.replace(",", " ").split())
             ):
                 broken.add(f"{home}:{path}")
-    assert not (lost := broken - NOT_KEPT), "\n".join(sorted(lost))
-    assert broken == {name for name in NOT_KEPT if imported(name.partition(":")[0])}
+    assert not broken, "\n".join(sorted(broken))
 
 
 def test_all_entries_of_the_tables_lead_somewhere():
@@ -151,3 +143,71 @@ def test_lanes_are_solved_without_room():
     means, status = np.array([[1.0, 0.0], [0.5, 1.0]]), np.zeros(2, dtype=np.int64)
     assert solve_lanes(solver._program, solver.state, means, np.arange(2), plays, status) == 0
     assert (plays[1, 0], plays[0, 1]) == pytest.approx((8.0, 2.0))
+
+
+def test_the_simplex_kernel_takes_the_arguments_of_both_releases_in_python_and_in_kernels():
+    """Minimise c0 + 2 c1 with c0 >= 3 and c0 + c1 >= 4: the solution is (4, 0)."""
+    from bandits.kernels import kernel
+    from bandits.theory.simplex import ANSWERED, new_work, solve
+
+    matrix, lower, cost = np.array([[1.0, 0], [1, 1]]), np.array([0.0, 0, 3, 4]), np.array([1.0, 2, 0, 0])
+    transposed = matrix.T.copy()
+
+    def first(matrix, transposed, lower, cost, age, w):
+        return solve(
+            matrix, transposed, w.tableau, w.basic, w.nonbasic, age, lower, cost, w.rates, w.x, w.d, w.scratch, w.c, w.y
+        )
+
+    def second(matrix, transposed, lower, cost, age, w):
+        return solve(matrix, transposed, lower, cost, age, w)
+
+    for call in (first, second, kernel(first), kernel(second)):
+        work = new_work(2, 2)
+        assert call(matrix, transposed, lower, cost, np.array([-1, 0]), work) == ANSWERED
+        assert work.c.tolist() == [4.0, 0.0]
+
+
+def test_the_protocol_of_delay_queues_can_be_subclassed_and_checked():
+    from bandits.simulation.arrivals import Arrivals
+    from bandits.simulation.post import Post, Together
+
+    class Mine(Post):
+        pass
+
+    assert isinstance(Mine(), Post)
+    assert isinstance(Together(Arrivals(delay=1), None, 5), Post)
+    assert not isinstance(object(), Post)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("results.log", "analysis.results.log"),
+        ("results.arms", "analysis.results.trials.variants"),  # moved twice
+        ("simulation.late", "simulation.delays.agent"),
+        ("agents.populations._gossip", "agents.multi_agent._gossip"),
+        ("experiments.diffusion.models.recipe_table", "experiments.diffusion.recipe_table"),  # its package left
+    ],
+)
+def test_an_old_path_gives_the_same_module(old, new):
+    module = import_module(f"bandits.{old}")
+    assert module is import_module(f"bandits.{new}")
+    assert module.__spec__.name == module.__name__ == f"bandits.{new}"
+
+
+def test_old_paths_work_in_every_form_of_import():
+    code = """
+import pickle, bandits
+assert bandits.store.__name__ == "bandits.io.store"
+from bandits.results import arms
+import bandits.plots.draw
+from bandits.plots import draw
+assert draw is bandits.draw, "the function, which has the name of its module"
+assert pickle.loads(b"cbandits.scheduler.agenda\\nAgenda\\n.").__name__ == "TaskQueue"
+try:
+    import bandits.results.never_there
+except ModuleNotFoundError as error:
+    print(error.name)
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+    assert done.stdout.strip() == "bandits.results.never_there", done.stderr

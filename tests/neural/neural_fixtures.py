@@ -85,10 +85,10 @@ def nothing_runs_apart():
 
     One of their own would import torch for every command; tests of the scheduler and in tests/chaos have it.
     """
-    from bandits.scheduler.isolated_call import Apart
+    from bandits.scheduler.isolated_call import IsolatedCall
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Apart, "__call__", lambda self, what, function, *arguments: function(*arguments))
+        patch.setattr(IsolatedCall, "__call__", lambda self, what, function, *arguments: function(*arguments))
         yield
 
 

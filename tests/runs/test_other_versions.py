@@ -12,7 +12,7 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.analysis.results.cells import contradictions
 from bandits.runs import reopen
-from bandits.scheduler.isolated_call import Apart
+from bandits.scheduler.isolated_call import IsolatedCall
 from bandits.simulation.specs import alike
 
 STUDY = """
@@ -144,7 +144,7 @@ def test_what_else_a_newer_version_has_said_of_a_run_is_kept(bandits, study):
 
 def test_an_unchanged_plug_in_plays_two_replications_again(bandits, study, monkeypatch):
     """One cell of each agent that it brings, and none of those that come with the package."""
-    played, call = [], Apart.__call__
+    played, call = [], IsolatedCall.__call__
 
     def watched(apart, what, function, *arguments):
         if function.__name__ == "replay":
@@ -152,7 +152,7 @@ def test_an_unchanged_plug_in_plays_two_replications_again(bandits, study, monke
         return call(apart, what, function, *arguments)
 
     monkeypatch.setattr("bandits.runs.provenance.definitions", list)  # other tests' modules define agents, too
-    monkeypatch.setattr(Apart, "__call__", watched)
+    monkeypatch.setattr(IsolatedCall, "__call__", watched)
     more = ("--agent", "ucb1", "--sweep", "bernoulli.means=[[0.9,0.4],[0.8,0.4],[0.7,0.4]]")
     assert bandits("run", study, *more, "--out", "several", *QUIET).code == 0
     assert bandits("resume", "several", "--replications", 8, *QUIET).code == 0

@@ -8,13 +8,13 @@ from dataclasses import dataclass
 import pytest
 
 from bandits.scheduler.jobs import Estimate
-from bandits.scheduler.task_queue import MAX_ATTEMPTS, Agenda
+from bandits.scheduler.task_queue import MAX_ATTEMPTS, TaskQueue
 from bandits.scheduler.tasks import Result, Task
 
 
 @dataclass(frozen=True)
 class Named:
-    """All that the agenda knows of a job."""
+    """All that the queue knows of a job."""
 
     key: str
     one_batch: bool = False
@@ -25,11 +25,11 @@ class Named:
 A, B, C = Named("a"), Named("b"), Named("c")
 
 
-def agenda(*jobs, replications=100, time_limit=None) -> Agenda:
-    return Agenda([(job, [(0, replications)]) for job in jobs], time_limit)
+def queue(*jobs, replications=100, time_limit=None) -> TaskQueue:
+    return TaskQueue([(job, [(0, replications)]) for job in jobs], time_limit)
 
 
-def measured(todo: Agenda, task: Task, **estimate) -> None:
+def measured(todo: TaskQueue, task: Task, **estimate) -> None:
     assert task.measure
     todo.settle(Result(task, None, estimate=Estimate(**{"seconds": 0.1, "rows": 1} | estimate)))
 
@@ -39,7 +39,7 @@ def died(task: Task) -> Result:
 
 
 def test_one_worker_plays_while_others_measure():
-    todo = agenda(A, B, C)
+    todo = queue(A, B, C)
     first, second = todo.next(2), todo.next(2)
     assert (first.job, second.job) == (A, B)
     measured(todo, first)
@@ -51,13 +51,13 @@ def test_one_worker_plays_while_others_measure():
 
 def test_all_is_measured_first_where_there_is_one_worker():
     """What it will take decides whether there should be more."""
-    todo = agenda(A, B)
+    todo = queue(A, B)
     measured(todo, todo.next(1))
     assert todo.next(1).measure
 
 
 def test_every_replication_is_handed_out_once():
-    todo, seen = agenda(A, B), []
+    todo, seen = queue(A, B), []
     while (task := todo.next(2)) is not None:
         if task.measure:
             measured(todo, task)
@@ -69,7 +69,7 @@ def test_every_replication_is_handed_out_once():
 
 
 def test_a_job_that_may_hang_gets_one_worker_as_long_as_there_is_other_work():
-    todo = agenda(A, B, C)
+    todo = queue(A, B, C)
     for _ in range(3):
         measured(todo, todo.next(4))
     tasks = [todo.next(4) for _ in range(4)]
@@ -79,7 +79,7 @@ def test_a_job_that_may_hang_gets_one_worker_as_long_as_there_is_other_work():
 
 
 def test_later_tasks_are_cut_by_what_the_first_one_took():
-    todo = agenda(A, replications=1000)
+    todo = queue(A, replications=1000)
     measured(todo, todo.next(1), seconds=0.01)
     first = todo.next(1)
     assert first.count == 200, "two seconds"
@@ -90,13 +90,13 @@ def test_later_tasks_are_cut_by_what_the_first_one_took():
 @pytest.mark.parametrize(("replications", "first_task"), [(10_000, 200), (400, 50), (100, 25)])
 def test_tasks_of_several_workers_shrink_only_towards_the_end(replications, first_task):
     """Two seconds; then an eighth of what two workers have left; but no less than a quarter of a second."""
-    todo = agenda(A, replications=replications)
+    todo = queue(A, replications=replications)
     measured(todo, todo.next(2), seconds=0.01)
     assert todo.next(2).count == first_task
 
 
 def test_a_task_whose_worker_died_is_tried_again_and_the_last_time_alone():
-    todo = agenda(A, B, replications=10)
+    todo = queue(A, B, replications=10)
     for _ in range(2):
         measured(todo, todo.next(1))
     bad, good = todo.next(1), todo.next(1)
@@ -112,7 +112,7 @@ def test_a_task_whose_worker_died_is_tried_again_and_the_last_time_alone():
 
 @pytest.mark.parametrize("measuring", [True, False])
 def test_a_job_that_keeps_ending_its_workers_fails_and_is_forgotten(measuring):
-    todo = agenda(A, replications=100)
+    todo = queue(A, replications=100)
     if not measuring:
         measured(todo, todo.next(1))
     settled = [todo.settle(died(todo.next(1))) for _ in range(MAX_ATTEMPTS)]
@@ -123,7 +123,7 @@ def test_a_job_that_keeps_ending_its_workers_fails_and_is_forgotten(measuring):
 
 
 def test_only_the_first_failure_of_a_job_is_recorded_and_what_was_played_is_kept():
-    todo = agenda(A, replications=100)
+    todo = queue(A, replications=100)
     measured(todo, todo.next(3))
     first, second, third = (todo.next(3) for _ in range(3))
     assert todo.settle(Result(first, None, cause="broken")) is not None
@@ -143,7 +143,7 @@ def test_only_the_first_failure_of_a_job_is_recorded_and_what_was_played_is_kept
     ],
 )
 def test_a_task_has_an_hour_or_a_hundred_times_its_prediction(estimate, time_limit, limit):
-    todo = agenda(A, time_limit=time_limit)
+    todo = queue(A, time_limit=time_limit)
     measured(todo, todo.next(1), **estimate)
     assert todo.next(1).limit == limit
 
@@ -151,7 +151,7 @@ def test_a_task_has_an_hour_or_a_hundred_times_its_prediction(estimate, time_lim
 def test_a_worker_stays_with_a_family_and_others_take_another_one():
     """What they train in memory is then trained once."""
     jobs = [Named(key, one_batch=True, family=key[0]) for key in ("a1", "a2", "a3", "b1", "b2")]
-    todo = agenda(*jobs)
+    todo = queue(*jobs)
     first, second = todo.next(2), todo.next(2)
     assert (first.job.key, second.job.key) == ("a1", "b1")
     third = todo.next(2, after=second)
@@ -164,7 +164,7 @@ def test_a_worker_stays_with_a_family_and_others_take_another_one():
 
 def test_what_is_one_batch_is_measured_only_to_find_out_whether_more_workers_pay():
     one, two, three = (Named(key, one_batch=True) for key in "abc")
-    todo = agenda(one, two, three, replications=8)
+    todo = queue(one, two, three, replications=8)
     measured(todo, todo.next(1), seconds=2.0)
     assert todo.seconds == pytest.approx(3 * 8 * 2.0, abs=0.1)
     tasks = [todo.next(2) for _ in range(3)]
@@ -181,7 +181,7 @@ def test_what_is_one_batch_is_measured_only_to_find_out_whether_more_workers_pay
 def test_a_job_waits_for_what_it_requires_and_what_others_wait_for_comes_first():
     model = Named("model", one_batch=True)
     alone, needs_it = Named("alone", one_batch=True), Named("needs it", one_batch=True, requires=("model",))
-    todo = agenda(alone, needs_it, model, replications=1)
+    todo = queue(alone, needs_it, model, replications=1)
     first, second = todo.next(2), todo.next(2)
     assert (first.job, second.job) == (model, alone)
     todo.settle(Result(second, b""))
@@ -192,7 +192,7 @@ def test_a_job_waits_for_what_it_requires_and_what_others_wait_for_comes_first()
 
 def test_what_requires_a_job_that_failed_is_given_up():
     model, net, trial = Named("model"), Named("net", requires=("model",)), Named("trial", requires=("net", "model"))
-    todo = agenda(model, net, trial, A)
+    todo = queue(model, net, trial, A)
     measured(todo, todo.next(2))
     todo.settle(Result(todo.next(2), None, cause="broken"))
     assert todo.waiting == ["net", "trial"]

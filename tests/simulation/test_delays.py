@@ -15,7 +15,7 @@ from bandits.cli.options import Changes
 from bandits.errors import BadParameter, PlayError
 from bandits.scheduler.settings import Settings
 from bandits.simulation.cell import Cell
-from bandits.simulation.delays.agent import Late
+from bandits.simulation.delays.agent import DelayedAgent
 from bandits.simulation.delays.schedule import Arrivals
 
 COINS = {"means": [0.9, 0.8, 0.5]}
@@ -41,7 +41,7 @@ class Diary:
 def diary(horizon: int = 12, rewards=lambda t: float(t), **arrivals) -> list[tuple[int, int, int, float]]:
     """What replication 0 learns, as (round, replication, arm, reward); the reward of round t is t."""
     player = Diary()
-    late = Late(player, Problem(n_arms=5), Arrivals(**arrivals), Streams(1, SIZE), horizon)
+    late = DelayedAgent(player, Problem(n_arms=5), Arrivals(**arrivals), Streams(1, SIZE), horizon)
     for t in range(1, horizon + 1):
         late.update(t, late.act(t), Feedback(np.full(SIZE, rewards(t)), np.zeros(SIZE)))
     return [entry for entry in player.learnt if entry[1] == 0]
@@ -91,7 +91,9 @@ def test_rewards_that_arrive_together_count_by_random_numbers_of_their_own():
             raise AssertionError("learn_each is there")
 
     player = Counts()
-    late = Late(player, Problem(n_arms=5), Arrivals(delay="exponential:30", batch_every=4), Streams(1, SIZE), 400)
+    late = DelayedAgent(
+        player, Problem(n_arms=5), Arrivals(delay="exponential:30", batch_every=4), Streams(1, SIZE), 400
+    )
     for t in range(1, 401):
         late.update(t, late.act(t), Feedback(np.ones(SIZE), np.zeros(SIZE)))
     assert len(player.learnt) == len(set(player.learnt)) > 100
@@ -141,7 +143,7 @@ class OtherWayRound(Historian):
         self.history[np.arange(self.size), action] += 1.0
 
 
-class OneByOne(Historian):
+class RandomDelayQueue(Historian):
     """Has an object for each replication."""
 
     def __init__(self, problem, streams) -> None:
@@ -157,7 +159,9 @@ class OneByOne(Historian):
 
 
 @pytest.mark.parametrize("replications", [2, 4, 8])  # as many as there are arms, too
-@pytest.mark.parametrize(("cls", "does"), [(Historian, "grows"), (OtherWayRound, "changes"), (OneByOne, "changes")])
+@pytest.mark.parametrize(
+    ("cls", "does"), [(Historian, "grows"), (OtherWayRound, "changes"), (RandomDelayQueue, "changes")]
+)
 def test_an_agent_from_which_nothing_can_be_withheld_is_refused(cls, does, replications):
     register_agent("keeps")(cls)
     with pytest.raises(PlayError, match=f"{cls.__name__}.history {does}.*update_some"):
@@ -178,7 +182,7 @@ def test_scratch_that_is_as_long_as_the_batch_or_the_arms_is_no_reason_to_refuse
             for table in self.scratch:
                 table += t
 
-    late = Late(Scribbles(), Problem(n_arms=3), Arrivals(missing=0.5), Streams(1, size), 20)
+    late = DelayedAgent(Scribbles(), Problem(n_arms=3), Arrivals(missing=0.5), Streams(1, size), 20)
     for t in range(1, 20):
         late.update(t, late.act(t), Feedback(np.ones(size), np.zeros(size)))
 

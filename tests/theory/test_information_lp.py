@@ -290,7 +290,7 @@ def test_an_unknown_kind_is_refused():
 
 
 def test_what_our_simplex_cannot_certify_goes_to_highs_and_is_counted(monkeypatch):
-    monkeypatch.setattr(simplex, "solve", lambda *arguments: simplex.FAILED)
+    monkeypatch.setattr(simplex, "solve_in_work", lambda *arguments: simplex.FAILED)
     for name in ("E5b", "E10", "E11", "E11 exact"):
         sigma, means, kind, value, allocation, _ = WORKED[name]
         bound = lower_bound(means, sigma, kind)
@@ -301,7 +301,7 @@ def test_what_our_simplex_cannot_certify_goes_to_highs_and_is_counted(monkeypatc
 
 
 def test_what_nobody_certifies_is_solved_without_rounding(monkeypatch):
-    monkeypatch.setattr(simplex, "solve", lambda *arguments: simplex.FAILED)
+    monkeypatch.setattr(simplex, "solve_in_work", lambda *arguments: simplex.FAILED)
     monkeypatch.setattr(covering, "_TOLERANCE", -1.0)
     for name in ("E1", "E5b", "E10", "E11", "E9"):
         sigma, means, kind, value, allocation, _ = WORKED[name]

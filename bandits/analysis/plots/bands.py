@@ -11,7 +11,7 @@ import numpy as np
 from ..._text.wording import count
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
-from ..results.cells import CellFacts
+from ..results.cells import CellInfo
 from ..results.log import Band, Log, band_of
 from .style import current, line_style, marker, plain_text
 
@@ -67,7 +67,7 @@ def explained(what: str, kind: str, n: int, marks: str = "bands") -> str:
     return f"{middle} {what}; {marks}: {span.format(n=over)}" if span and n > 1 else f"{middle} {what} over {over}"
 
 
-def over_time(opened: Log, facts: CellFacts, kind: str, column: str | None = None) -> Band:
+def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None) -> Band:
     """A column over the rounds with its band; without ends where there is none."""
     if kind not in ("t", "none"):
         return opened.band(facts, kind, column)  # type: ignore[arg-type]  # a kind with an interval
@@ -76,7 +76,7 @@ def over_time(opened: Log, facts: CellFacts, kind: str, column: str | None = Non
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
 
-def sample(opened: Log, facts: CellFacts, kind: str, column: str, at: int | None) -> FloatArray:
+def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None) -> FloatArray:
     """The values at one round that a kind of band is made of: (R,)."""
     read = opened.values if kind in OF_SINGLES else opened.evidence
     return read(facts, column, facts.checkpoint(at))[1]

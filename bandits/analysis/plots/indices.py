@@ -39,13 +39,13 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     """
     from ...numerics.streams import Streams  # these import numba, which figures of logs do not need
     from ...simulation.cell import Cell
-    from ...simulation.delays.agent import Late
+    from ...simulation.delays.agent import DelayedAgent
 
     cell = Cell(environment, agent, seed, (horizon,), 1, ())
     streams = Streams(seed, 2)  # a batch has at least two replications
     world = cell.build_environment(streams)
     player = cell.build_agent(world, Streams(seed, 2))
-    policy: Any = player.agent if isinstance(player, Late) else player
+    policy: Any = player.agent if isinstance(player, DelayedAgent) else player
     index, n_arms = method(policy, "index"), world.problem.n_arms
     if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")

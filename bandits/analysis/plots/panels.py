@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
-from ..results.cells import CellFacts
+from ..results.cells import CellInfo
 from .style import current, plain_text, wrapped
 
 if TYPE_CHECKING:
@@ -165,13 +165,13 @@ def _letters_of(names: Sequence[str], columns: int) -> int:
     return sum(max(lengths[sum(sizes[:k]) : sum(sizes[: k + 1])]) for k in range(columns))
 
 
-def axis_name(column: str, facts: CellFacts) -> str:
+def axis_name(column: str, facts: CellInfo) -> str:
     """What an axis shows of a log column."""
     name = f"cumulative {column}" if column in ("regret", "reward") else column.replace("_", " ")
     return name if facts.n_learners is None else f"{name} of all learners"
 
 
-def moment(cells: Iterable[CellFacts], at: int | None, word: str = "at") -> str:
+def moment(cells: Iterable[CellInfo], at: int | None, word: str = "at") -> str:
     """The round that a figure shows, such as " at T = 1,000"; empty where cells have different ones."""
     rounds = {facts.checkpoint(at) for facts in cells}
     return f" {word} {'T' if at is None else 't'} = {max(rounds):,}" if len(rounds) == 1 else ""

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from ...protocol import Bound
-from ..results.cells import CellFacts
+from ..results.cells import CellInfo
 from .style import current
 
 __all__ = ["ONE", "all_bounds", "bound_line", "bound_name", "constants", "no_ratio", "stationary"]
@@ -17,7 +17,7 @@ ONE = "the asymptotic bound: ratio 1"
 _DASHES = ["--", ":", "-."]
 
 
-def all_bounds(facts: CellFacts, column: str = "regret") -> list[Bound]:
+def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
     """The environment's bound, and those beside it; none for another log column than regret."""
     if column != "regret":
         return []
@@ -57,7 +57,7 @@ def constants(bounds: Sequence[Bound]) -> str:
     return ", ".join(parts)
 
 
-def no_ratio(facts: CellFacts) -> str:
+def no_ratio(facts: CellInfo) -> str:
     """Why regret has no ratio to the bound, or nothing."""
     if facts.bound is None:
         return "no bound is known"

@@ -13,7 +13,7 @@ from ..plots.bands import thinned
 from ..plots.panels import axis_name
 from ..plots.style import line_style
 from ..plots.theory import all_bounds, bound_name, stationary
-from ..results.cells import CellFacts, by_environment
+from ..results.cells import CellInfo, by_environment
 from ..results.log import Curve, Log
 from ..statistics.comparison import LARGER_IS_BETTER
 
@@ -51,7 +51,7 @@ def chart_data(opened: Log) -> dict[str, Any]:
     }
 
 
-def _environment(opened: Log, name: str, cells: list[CellFacts], agents: list[str]) -> dict[str, Any]:
+def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
     checkpoints, bound, column = cells[0].checkpoints, cells[0].bound, opened.column()
     shown = thinned(checkpoints.size, MOST_POINTS)
     t = checkpoints[shown]

@@ -17,7 +17,7 @@ from ...protocol import Bound, IntArray
 from .grouping import grouped
 from .trials.variants import READINGS
 
-__all__ = ["CellFacts", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
+__all__ = ["CellInfo", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
 
 
 class Source(NamedTuple):
@@ -29,7 +29,7 @@ class Source(NamedTuple):
 
 
 @dataclass(frozen=True)
-class CellFacts:
+class CellInfo:
     """Facts about a cell: one row of cells.parquet.
 
     Attributes:
@@ -131,7 +131,7 @@ class CellFacts:
         return int(np.searchsorted(self.checkpoints, self.checkpoint(at)))
 
 
-def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellFacts]:
+def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", streams: int = 0) -> list[CellInfo]:
     """Facts of each row of cells.parquet, with the timing and the version of the random streams from run.json."""
     facts = []
     for row in table.to_pylist():
@@ -145,7 +145,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 None if allocation is None else np.array(allocation),
             )
         facts.append(
-            CellFacts(
+            CellInfo(
                 cell=row["cell"],
                 environment=row["environment"],
                 agent=row["agent"],
@@ -226,8 +226,8 @@ def _agree(stored: Any, declared: Any) -> bool:
 
 
 def choose(
-    cells: Sequence[CellFacts], agents: Sequence[str] | None = None, environments: Sequence[str] | None = None
-) -> list[CellFacts]:
+    cells: Sequence[CellInfo], agents: Sequence[str] | None = None, environments: Sequence[str] | None = None
+) -> list[CellInfo]:
     """Cells of the agents and environments asked for, by default all.
 
     Each is called by its label, by what stands there before ":" or "(", or by its registered name.
@@ -250,17 +250,17 @@ def choose(
     return chosen
 
 
-def _names(facts: CellFacts, kind: str) -> set[str]:
+def _names(facts: CellInfo, kind: str) -> set[str]:
     label = getattr(facts, kind)
     return {label, re.split("[:(]", label)[0].strip(), facts.name_of(kind)}
 
 
-def by_environment(cells: Sequence[CellFacts]) -> dict[str, list[CellFacts]]:
+def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
     """Cells of each environment, in order."""
     return grouped(cells, lambda facts: facts.environment)
 
 
-def varied(cells: Sequence[CellFacts]) -> dict[str, list[Any]]:
+def varied(cells: Sequence[CellInfo]) -> dict[str, list[Any]]:
     """Parameters that differ between cells, such as ``environment.gap`` and ``agent.c``: the value of each cell.
 
     None where a cell's environment or agent has no such parameter. It is what ``Experiment.sweep`` varied, and

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean
-from .cells import CellFacts, varied
+from .cells import CellInfo, varied
 from .grouping import grouped
 from .records import Records
 
@@ -29,7 +29,7 @@ class Point:
     panel: str
     curve: str
     value: Any
-    facts: CellFacts
+    facts: CellInfo
 
     def family(self, kind: str) -> str:
         """What varies: an environment's panel, or an agent's curve."""
@@ -60,7 +60,7 @@ class Families:
         return all(isinstance(value, int | float) and not isinstance(value, bool) for value in self.values)
 
 
-def families(cells: Sequence[CellFacts], target: str) -> Families:
+def families(cells: Sequence[CellInfo], target: str) -> Families:
     """Sort the cells of a log by a parameter.
 
     Args:
@@ -154,7 +154,7 @@ def _of_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
     return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
 
 
-def _axes(cells: Sequence[CellFacts]) -> list[str]:
+def _axes(cells: Sequence[CellInfo]) -> list[str]:
     """The parameters that make an axis, such as ``agent.c``: those that only differ from agent to agent do not."""
     axes = []
     for target in varied(cells):
@@ -165,11 +165,11 @@ def _axes(cells: Sequence[CellFacts]) -> list[str]:
     return axes
 
 
-def _names(facts: CellFacts) -> tuple[str, str]:
+def _names(facts: CellInfo) -> tuple[str, str]:
     return facts.environment, facts.agent
 
 
-def _meant(cells: Sequence[CellFacts], target: str) -> tuple[str, str, str]:
+def _meant(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
     """Kind, registered name (or nothing) and name of the parameter that is meant.
 
     Raises:
@@ -190,7 +190,7 @@ def _meant(cells: Sequence[CellFacts], target: str) -> tuple[str, str, str]:
     return "environment" if any(facts.environment_name == first for facts in cells) else "agent", first, parameter
 
 
-def _points(cells: Sequence[CellFacts], kind: str, owner: str, parameter: str) -> list[Point]:
+def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Where each cell belongs."""
     groups = grouped(cells, lambda facts: facts.name_of(kind))
     apart = {name: _apart(alike, kind, parameter) for name, alike in groups.items() if owner in ("", name)}
@@ -207,7 +207,7 @@ def _points(cells: Sequence[CellFacts], kind: str, owner: str, parameter: str) -
     return points
 
 
-def _apart(alike: Sequence[CellFacts], kind: str, parameter: str) -> dict[str, list[Any] | None]:
+def _apart(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, list[Any] | None]:
     """What else than the parameter tells cells of one registered name apart.
 
     Of what changes in step with it, as in a joint sweep, all its values: it tells nothing apart.
@@ -223,7 +223,7 @@ def _apart(alike: Sequence[CellFacts], kind: str, parameter: str) -> dict[str, l
     return apart
 
 
-def _settings(facts: CellFacts, kind: str) -> dict[str, Any]:
+def _settings(facts: CellInfo, kind: str) -> dict[str, Any]:
     """All that can tell two cells of one registered name apart."""
     return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
 
@@ -234,14 +234,14 @@ def _called(labels: Sequence[str], name: str) -> str:
     return (titles.pop() if len(titles) == 1 else "") or name
 
 
-def _label(name: str, facts: CellFacts, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
+def _label(name: str, facts: CellInfo, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
     """The name, and whatever tells cells of that name apart."""
     settings = _settings(facts, kind)
     inside = [f"{name}={shown_value(apart[name] or settings[name])}" for name in settings if name in apart]
     return f"{name}({', '.join(inside)})" if inside else name
 
 
-def _not_varied(cells: Sequence[CellFacts], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
+def _not_varied(cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
     """Why there is no curve, and what to do."""
     elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
     name = next(facts.name_of(kind) for facts in cells if parameter in facts.parameters_of(kind))

@@ -11,7 +11,7 @@ from ..._text.numbers import interval, number
 from ..._text.tables import TextTable
 from ...errors import NotLogged
 from ..statistics.intervals import mean_interval
-from .cells import CellFacts
+from .cells import CellInfo
 from .records import Records
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["answer_tables", "answering", "answers"]
 
 
-def answering(log: Records, cells: Sequence[CellFacts] | None = None) -> list[CellFacts]:
+def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
     """Cells, of all or of these, whose agent gives answers."""
     last = ((facts, facts.horizon) for facts in (log.cells if cells is None else cells) if log.logs(facts, "answer"))
     return [facts for facts, t in last if log.values(facts, "answer", t)[0].size]

@@ -14,10 +14,10 @@ from ..._text.wording import count
 from ...errors import BadParameter, NotLogged
 from ...numerics.arrays import FloatArray, IntArray
 from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
-from ..statistics.intervals import chance_of_least_mean, no_surer, share_best
+from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
 from ..statistics.significance import gaps, shared
-from .cells import CellFacts, by_environment, read_facts
+from .cells import CellInfo, by_environment, read_facts
 from .identification import answering
 from .records import Records
 from .summaries import SENT, frame, why_uncounted
@@ -130,7 +130,7 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
         if np.isfinite(chances).all():
             likeliest = cells[chances.argmax()].agent
             p = _p_values(log, environment, cells, column, t, settled, likeliest)
-            chances = no_surer(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
+            chances = cap_by_p_values(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
         for j, facts in enumerate(cells):
             rows.append(
                 {
@@ -149,7 +149,7 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
 def _p_values(
     log: Records,
     environment: str,
-    cells: list[CellFacts],
+    cells: list[CellInfo],
     column: str,
     t: int,
     settled: pd.DataFrame | None,
@@ -203,12 +203,12 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     return frame(rows, "environment agent other state look replications gain low high p threshold alpha line")
 
 
-def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[CellFacts, CellFacts]], FloatArray]:
+def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[CellInfo, CellInfo]], FloatArray]:
     """Every pair of agents of every environment, and second minus first of replications 0 .. most - 1: (R, m).
 
     Of a column where more is better, first minus second: less is better in what is returned.
     """
-    pairs: list[tuple[CellFacts, CellFacts]] = []
+    pairs: list[tuple[CellInfo, CellInfo]] = []
     differences: list[FloatArray] = [np.empty((most, 0))]
     sign = cost_sign(column)
     for cells in by_environment(log.cells).values():
@@ -223,7 +223,7 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     return pairs, np.concatenate(differences, axis=1)
 
 
-def _comparable(log: Records, cells: list[CellFacts], column: str) -> list[CellFacts]:
+def _comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
     """Those whose totals mean the same; all if there is none.
 
     An agent that stops loses nothing more, and earns nothing. One that shares rewards outside the network needs no
@@ -237,7 +237,7 @@ def _comparable(log: Records, cells: list[CellFacts], column: str) -> list[CellF
     return alike or cells
 
 
-def common_values(log: Records, cells: Sequence[CellFacts], column: str, t: int) -> tuple[IntArray, FloatArray]:
+def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) -> tuple[IntArray, FloatArray]:
     """The replications that all cells have finished, (R,), and a column of them at one round: (R, A).
 
     Raises:
@@ -252,7 +252,7 @@ def common_values(log: Records, cells: Sequence[CellFacts], column: str, t: int)
     return common, np.column_stack([values[shared(replications, common)[0]] for replications, values in columns])
 
 
-def _common_round(cells: Sequence[CellFacts], at: int | None) -> int:
+def _common_round(cells: Sequence[CellInfo], at: int | None) -> int:
     """The round asked for, by default the horizon that all share.
 
     Raises:
@@ -266,7 +266,7 @@ def _common_round(cells: Sequence[CellFacts], at: int | None) -> int:
     return max(facts.checkpoint(at) for facts in cells)
 
 
-def _sample(log: Records, facts: CellFacts, column: str, t: int) -> Sample:
+def _sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
     numbers, values = log.evidence(facts, column, t)
     if facts.block > 1:
         blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"

@@ -16,7 +16,7 @@ from ...io.store.outline import Outline
 from ...io.store.parts import flat
 from ...io.store.run_folder import Part, RunFolder
 from ...numerics.arrays import FloatArray, IntArray
-from .cells import CellFacts
+from .cells import CellInfo
 
 __all__ = ["Reader"]
 
@@ -51,7 +51,7 @@ class Reader:
         self._room = MOST_CACHED
         self._latest = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
 
-    def tables(self, facts: CellFacts, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
+    def tables(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
         """Pieces of a cell's log: the replications, increasing, (r,), and their rows.
 
         Of blocks of replications, each is named by its first.
@@ -63,7 +63,7 @@ class Reader:
         """
         return self._pieces(facts, columns, outlines=False)
 
-    def arrays(self, facts: CellFacts, column: str) -> Iterator[tuple[IntArray, Any]]:
+    def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """The same as arrays: replications (r,) and values (r, C), or (r, C, K) of a column of lists.
 
         Rows of the learners of a population are summed.
@@ -71,7 +71,7 @@ class Reader:
         for replications, table in self.tables(facts, [column]):
             yield replications, _as_array(facts, table, len(replications))
 
-    def values(self, facts: CellFacts, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
+    def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
         if at is None:
             return self._values(facts, column, slice(None))
@@ -82,7 +82,7 @@ class Reader:
         replications, values = self._cached(facts, (column, at), lambda: self._values(facts, column, j))
         return replications.copy(), values.copy()
 
-    def outline(self, facts: CellFacts, column: str) -> tuple[IntArray, Outline]:
+    def outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
         """Replications (R,) and the outline of a column, read part by part: the log may be larger than the memory.
 
         Raises:
@@ -90,7 +90,7 @@ class Reader:
         """
         return self._cached(facts, column, lambda: self._outline(facts, column))
 
-    def has(self, facts: CellFacts, column: str) -> bool:
+    def has(self, facts: CellInfo, column: str) -> bool:
         """Whether the log of a cell has a column; a cell without replications has all."""
         if (key := (facts.cell, column)) not in self._has:
             try:
@@ -101,7 +101,7 @@ class Reader:
                 self._has[key] = False
         return self._has[key]
 
-    def _cached(self, facts: CellFacts, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
+    def _cached(self, facts: CellInfo, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
         """Tables, tests and figures ask for the same values again and again; they are read again if a run went on."""
         parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
         if (key := (what, facts.cell, *parts)) in self._cache:
@@ -113,7 +113,7 @@ class Reader:
             self._cache[key], self._latest, self._room = (replications, values), replications, self._room - size
         return replications, values
 
-    def _values(self, facts: CellFacts, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
+    def _values(self, facts: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
         """Values at the checkpoints with the positions j, in the order of replications."""
         replications, values = [np.zeros(0, dtype=np.int64)], [np.zeros((0, facts.checkpoints.size))[:, j]]
         for numbers, array in self.arrays(facts, column):
@@ -121,7 +121,7 @@ class Reader:
             values.append(np.array(_single(array, column)[:, j]))  # a view would keep all checkpoints in memory
         return _in_order(np.concatenate(replications), np.concatenate(values))
 
-    def _outline(self, facts: CellFacts, column: str) -> tuple[IntArray, Outline]:
+    def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
         numbers, outlines = [np.zeros(0, dtype=np.int64)], []
         for replications, piece in self._pieces(facts, [column], outlines=True):
             if not isinstance(piece, Outline):
@@ -133,7 +133,7 @@ class Reader:
         return replications, Outline(last, whole.mean, whole.squares)
 
     def _pieces(
-        self, facts: CellFacts, columns: Sequence[str] | None, *, outlines: bool
+        self, facts: CellInfo, columns: Sequence[str] | None, *, outlines: bool
     ) -> Iterator[tuple[IntArray, Any]]:
         """Like `tables`; with ``outlines``, the outline of the column stands in for rows where a part holds it."""
         if (table := self._tables.get(facts.cell)) is not None:
@@ -163,7 +163,7 @@ class Reader:
                         yield replications[fresh] + source.offset, rows
                     read.append(span)
 
-    def _check_same(self, facts: CellFacts, cell: str, folder: RunFolder) -> None:
+    def _check_same(self, facts: CellInfo, cell: str, folder: RunFolder) -> None:
         """Refuse a run whose first part of a cell differs from that of the first run that has it.
 
         Raises:
@@ -202,7 +202,7 @@ def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
     return outside
 
 
-def _as_array(facts: CellFacts, table: pa.Table, replications: int) -> Any:
+def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
     """The only column of a table: (r, C), or (r, C, K) of lists."""
     rounds = facts.checkpoints.size
     if table.num_rows != replications * rounds * facts.learners:

@@ -22,7 +22,7 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
-from .cells import CellFacts
+from .cells import CellInfo
 from .one_log import pseudo_values
 from .reader import Reader
 
@@ -78,7 +78,7 @@ class Records:
         cells: What is known of each cell, in order of declaration.
     """
 
-    def __init__(self, cells: Sequence[CellFacts], reader: Reader) -> None:
+    def __init__(self, cells: Sequence[CellInfo], reader: Reader) -> None:
         self.cells = list(cells)
         self._reader = reader
 
@@ -113,11 +113,11 @@ class Records:
         """The log column to look at: the one asked for, else regret, or reward where some regret is unknown."""
         return asked or ("reward" if any(facts.regret_unknown for facts in self.cells) else "regret")
 
-    def logs(self, facts: CellFacts, column: str) -> bool:
+    def logs(self, facts: CellInfo, column: str) -> bool:
         """Whether the log of a cell has a column; always true for a cell without replications."""
         return self._reader.has(facts, column)
 
-    def values(self, facts: CellFacts, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
+    def values(self, facts: CellInfo, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the finished replications, (R,), and the values of a column.
 
         Values have shape (R, C) for C checkpoints, or (R,) at one round. There are none if only other cells log the
@@ -129,7 +129,7 @@ class Records:
         """
         return self._read(facts, f"{column}_quantile" if facts.block > 1 else column, at)
 
-    def _read(self, facts: CellFacts, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+    def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
         """A column as it is in the log."""
         _check_quantity(column)
         if column == "regret" and facts.regret_unknown:
@@ -144,7 +144,7 @@ class Records:
                 raise
             return np.zeros(0, dtype=np.int64), np.zeros((0, facts.checkpoints.size) if at is None else 0)
 
-    def evidence(self, facts: CellFacts, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
+    def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Like `values`, for means, with their intervals and tests.
 
         Of a log that was summarised, these are the means of the blocks. Where all replications replay one log, they are
@@ -161,11 +161,11 @@ class Records:
         pseudo = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
         return np.arange(len(pseudo)), pseudo if at is None else pseudo[:, 0]
 
-    def replays_log(self, facts: CellFacts, column: str = "reward") -> bool:
+    def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
         """Whether the rewards of a cell come from one log, so that more replications are no more data."""
         return column == "reward" and facts.regret_unknown and self.logs(facts, "halves")
 
-    def curve(self, facts: CellFacts, column: str | None = None) -> Curve:
+    def curve(self, facts: CellInfo, column: str | None = None) -> Curve:
         """Return the mean of a cumulative column at every checkpoint."""
         column = self.column(column)
         _check_quantity(column)
@@ -183,7 +183,7 @@ class Records:
             sd = np.sqrt(squares[:-1] / (n * facts.block - 1))
         return Curve(facts.checkpoints, outline.mean[:-1].copy(), half, sd, n * facts.block)
 
-    def growth(self, facts: CellFacts, decades: float = 1.0, level: float = 0.95) -> Interval:
+    def growth(self, facts: CellInfo, decades: float = 1.0, level: float = 0.95) -> Interval:
         """Mean growth of the regret per unit of ln t in the last decades of rounds, over replications or blocks."""
         if decades != 1.0 or facts.regret_unknown:
             late = last_decades(facts.checkpoints, decades)
@@ -193,7 +193,7 @@ class Records:
         half = half_width(outline.sd[-1], n, level)
         return Interval(mean, mean - half, mean + half, level, "t", n)
 
-    def band(self, facts: CellFacts, kind: BandKind = "t", column: str | None = None, level: float = 0.95) -> Band:
+    def band(self, facts: CellInfo, kind: BandKind = "t", column: str | None = None, level: float = 0.95) -> Band:
         """Return the mean or median of a column over time, with an interval; see `Band` for the kinds."""
         column = self.column(column)
         if kind == "median" and facts.block > 1:
@@ -204,7 +204,7 @@ class Records:
         played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 
-    def ratio(self, facts: CellFacts) -> Curve | None:
+    def ratio(self, facts: CellInfo) -> Curve | None:
         """Mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
 
         Earlier, ln t is so small that the ratio says nothing. The interval is that of the regret, in the same unit.
@@ -218,7 +218,7 @@ class Records:
         scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
         return Curve(t, *scaled, curve.replications)
 
-    def pulls(self, facts: CellFacts, at: int | None = None) -> IntArray:
+    def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
         """How often each replication had played each arm, by default by the horizon: shape (R, K).
 
         Raises:
@@ -234,7 +234,7 @@ class Records:
             ) from None
         return np.concatenate(plays) if plays else np.empty((0, 0), dtype=np.int64)
 
-    def _outline(self, facts: CellFacts, column: str) -> Outline:
+    def _outline(self, facts: CellInfo, column: str) -> Outline:
         """Like that of the reader, and empty where only other cells have the column."""
         try:
             return self._reader.outline(facts, column)[1]
@@ -243,7 +243,7 @@ class Records:
                 raise
             return Outline.joined((), facts.checkpoints.size)
 
-    def _only_others_log(self, facts: CellFacts, column: str) -> bool:
+    def _only_others_log(self, facts: CellInfo, column: str) -> bool:
         """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""
         if column in ("regret", "reward") or self.logs(facts, column):
             return False

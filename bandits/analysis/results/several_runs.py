@@ -16,13 +16,13 @@ from typing import Any
 
 import numpy as np
 
-from .cells import CellFacts, Source
+from .cells import CellInfo, Source
 from .grouping import grouped
 
 __all__ = ["as_one_run", "facts_together", "joined", "plugin_hashes", "union"]
 
 
-def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellFacts]:
+def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellInfo]:
     """Cells of several runs, each once, with labels that tell them apart.
 
     Args:
@@ -31,7 +31,7 @@ def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]]
     """
     setups = {run: _setup(facts) for run, facts in (runs or {}).items()}
 
-    def setup(facts: CellFacts) -> str:
+    def setup(facts: CellInfo) -> str:
         """Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data."""
         return facts.cell if facts.regret_unknown else setups.get(facts.run, facts.run)
 
@@ -40,14 +40,14 @@ def as_one_run(cells: Iterable[CellFacts], runs: Mapping[str, Mapping[str, Any]]
     return [_with_agent_label(facts, alike[facts.environment, facts.agent]) for facts in labelled]
 
 
-def joined(cells: Iterable[CellFacts], setup: Callable[[CellFacts], str] = lambda facts: "") -> list[CellFacts]:
+def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
     """Cells of several runs, each once, and those that differ only in their seed as one; it has the first one's key.
 
     Args:
         cells: Cells of all runs.
         setup: Tells cells apart whose seeds must not be pooled.
     """
-    once: dict[str, CellFacts] = {}
+    once: dict[str, CellInfo] = {}
     for facts in cells:
         first = once.setdefault(facts.cell, facts)
         once[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
@@ -90,13 +90,13 @@ def _setup(run: Mapping[str, Any]) -> str:
     return json.dumps([options, run["versions"].get("bandits"), sorted(plugin_hashes(run))])
 
 
-def _over_seeds(cells: Sequence[CellFacts], setup: Callable[[CellFacts], str]) -> list[CellFacts]:
+def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:
     """Cells of one environment, those that differ only in their seed as one.
 
     Replications are numbered on from seed to seed, in all cells alike, so equal numbers still mean equal noise.
     """
 
-    def identity(facts: CellFacts) -> Any:
+    def identity(facts: CellInfo) -> Any:
         agent = facts.agent_name, json.dumps(facts.agent_parameters, sort_keys=True)
         return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
 
@@ -111,7 +111,7 @@ def _over_seeds(cells: Sequence[CellFacts], setup: Callable[[CellFacts], str]) -
     return [_pooled(group, offsets, shared) for group in groups]
 
 
-def _pooled(by_seed: Mapping[str, CellFacts], offsets: Mapping[str, int], shared_seed: str) -> CellFacts:
+def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
     """One cell of several that differ in their seed. It has a bound if all seeds have the same."""
     first, *others = cells = list(by_seed.values())
     sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
@@ -128,7 +128,7 @@ def _pooled(by_seed: Mapping[str, CellFacts], offsets: Mapping[str, int], shared
     )
 
 
-def _with_environment_labels(cells: Sequence[CellFacts]) -> list[CellFacts]:
+def _with_environment_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
     """The same environment gets one label, the first run's; what only looks alike gets its run's name added."""
     firsts = {key: group[0] for key, group in grouped(cells, lambda facts: facts.environment_identity).items()}
     uses = Counter(facts.environment for facts in firsts.values())
@@ -139,11 +139,11 @@ def _with_environment_labels(cells: Sequence[CellFacts]) -> list[CellFacts]:
     return [replace(facts, environment=labels[facts.environment_identity]) for facts in cells]
 
 
-def _with_agent_label(facts: CellFacts, alike: Sequence[CellFacts]) -> CellFacts:
+def _with_agent_label(facts: CellInfo, alike: Sequence[CellInfo]) -> CellInfo:
     """Cells with one label on one environment say how they differ: in horizon, seed or run."""
     if len(alike) == 1:
         return facts
-    tags: list[Callable[[CellFacts], str]] = [
+    tags: list[Callable[[CellInfo], str]] = [
         lambda f: f"T = {f.horizon:,}",
         lambda f: f"seed {f.seed}",
         _run_name,
@@ -154,5 +154,5 @@ def _with_agent_label(facts: CellFacts, alike: Sequence[CellFacts]) -> CellFacts
     return replace(facts, agent=f"{facts.agent} ({tag(facts)})")
 
 
-def _run_name(facts: CellFacts) -> str:
+def _run_name(facts: CellInfo) -> str:
     return facts.run.rstrip("/").rpartition("/")[2]

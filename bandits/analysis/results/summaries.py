@@ -12,8 +12,8 @@ from ...io.store.outline import last_decades
 from ...numerics.arrays import FloatArray
 from ...registry import lookup
 from ..statistics.comparison import cost_sign
-from ..statistics.intervals import Interval, Method, check_level, efficient, log_slopes, mean_interval
-from .cells import CellFacts, by_environment
+from ..statistics.intervals import Interval, Method, check_level, log_slopes, mean_interval, pareto_mask
+from .cells import CellInfo, by_environment
 from .records import Records
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ NAN = float("nan")
 SENT = ("messages", "bits")  # log columns that count only what goes through the network
 
 
-def _named(facts: CellFacts) -> dict[str, Any]:
+def _named(facts: CellInfo) -> dict[str, Any]:
     return {"cell": facts.cell, "environment": facts.environment, "agent": facts.agent}
 
 
@@ -105,7 +105,7 @@ def summary_rows(
 
 
 def _mean(
-    log: Records, facts: CellFacts, column: str, t: int, level: float, method: Method = "t"
+    log: Records, facts: CellInfo, column: str, t: int, level: float, method: Method = "t"
 ) -> tuple[FloatArray, Interval]:
     """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
     values = log.values(facts, column, t)[1]
@@ -117,7 +117,7 @@ def _mean(
     return values, mean_interval(evidence, level, method)
 
 
-def _sd(log: Records, facts: CellFacts, column: str, t: int, values: FloatArray) -> float:
+def _sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) -> float:
     """Standard deviation of single replications at one round."""
     if facts.block > 1 and np.isfinite(values).all():
         return float(log.curve(facts, column).sd[facts.position(t)])
@@ -261,13 +261,13 @@ def pareto(
     signs = np.array([cost_sign(x), cost_sign(y)])
     for environment in by_environment(log.cells):
         here = [row for row in rows if row["environment"] == environment]
-        for row, wins in zip(here, efficient(signs * np.array([[r[x], r[y]] for r in here])), strict=True):
+        for row, wins in zip(here, pareto_mask(signs * np.array([[r[x], r[y]] for r in here])), strict=True):
             row["efficient"] = bool(wins)
     costs = [name for cost in (x, y) for name in (cost, f"{cost}_low", f"{cost}_high")]
     return frame(rows, ["cell", "environment", "agent", "t", "replications", *costs, "efficient"])
 
 
-def why_uncounted(facts: CellFacts, messages: FloatArray) -> str | None:
+def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
     """Why an agent's count of messages is no cost of its sharing, in words for a label; None where it is.
 
     A run says whether its agents share outside the network. Of an older run the agent itself is asked, which is not

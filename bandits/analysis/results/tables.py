@@ -13,7 +13,7 @@ from ..._text.wording import count
 from ...errors import UnknownName
 from ...registry import lookup
 from ..statistics.comparison import cost_sign
-from .cells import CellFacts
+from .cells import CellInfo
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
@@ -87,7 +87,7 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
     ]
 
 
-def summary_notes(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
+def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """What to know when reading the summary: what the intervals mean, and agents whose regret is too good."""
     line = "Intervals are for the mean over replications (Student's t)."
     if not all(isnan(row["bound"]) for row in _rows(summary)):
@@ -95,12 +95,12 @@ def summary_notes(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
     return [line, *environment_notes(cells), *too_good(summary, cells)]
 
 
-def environment_notes(cells: Sequence[CellFacts]) -> list[str]:
+def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
     """What one must know of the environments to read their results, each line once."""
     return list(dict.fromkeys(facts.note for facts in cells if facts.note))
 
 
-def too_good(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
+def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """A line about agents that only ever played the best arm, oracles aside, where there was a worse one."""
     perfect = {row["cell"] for row in _rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
     agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
@@ -111,7 +111,7 @@ def too_good(summary: Summary, cells: Sequence[CellFacts]) -> list[str]:
     return [line] if agents else []
 
 
-def _is_oracle(facts: CellFacts) -> bool:
+def _is_oracle(facts: CellInfo) -> bool:
     try:
         return lookup("agent", facts.agent_name).abilities.is_oracle
     except UnknownName:  # from a plug-in that is not loaded

@@ -1,7 +1,7 @@
 """Statistics of replications: pure functions of arrays whose first axis is the replication.
 
 Intervals for a mean (`mean_interval`), quantile bands (`quantiles`, `quantile_interval`), who is best (`share_best`,
-`chance_of_least_mean`, `no_surer`), growth in ln t (`log_slopes`) and trade-offs (`efficient`);
+`chance_of_least_mean`, `cap_by_p_values`), growth in ln t (`log_slopes`) and trade-offs (`pareto_mask`);
 `bandits.analysis.statistics.significance` has tests.
 
 Resampling is seeded: the same numbers give the same interval. The studentised bootstrap is written here because
@@ -26,13 +26,13 @@ __all__ = [
     "Interval",
     "Method",
     "bootstrap_counts",
+    "cap_by_p_values",
     "chance_of_least_mean",
     "check_level",
-    "efficient",
     "half_width",
     "log_slopes",
     "mean_interval",
-    "no_surer",
+    "pareto_mask",
     "quantile_interval",
     "quantiles",
     "share_best",
@@ -210,7 +210,7 @@ def chance_of_least_mean(values: FloatArray) -> FloatArray:
     return chance
 
 
-def no_surer(chances: FloatArray, p: FloatArray) -> FloatArray:
+def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
     """Chances of the best mean, (A,), where the likeliest agent has no larger one than tests allow.
 
     With p of the agent that it is least separated from, that is 1 - p / 2, and at most 90 % where p is above 5 %. The
@@ -230,7 +230,7 @@ def no_surer(chances: FloatArray, p: FloatArray) -> FloatArray:
     return chances + moved if over > 0 else chances
 
 
-def efficient(points: FloatArray) -> NDArray[np.bool_]:
+def pareto_mask(points: FloatArray) -> NDArray[np.bool_]:
     """Which points (N, 2) no other one beats: none is as good in both and better in one, where less is better."""
     no_worse = np.all(points[None, :, :] <= points[:, None, :], axis=2)
     better = np.any(points[None, :, :] < points[:, None, :], axis=2)

@@ -22,7 +22,7 @@ from ...errors import BadParameter
 from ...io.tables.files import read_table
 from .outcomes import Outcomes, read_outcomes
 from .verdict import Variant, Verdict
-from .z_test import check_alpha, times_as_many
+from .z_test import check_alpha, sample_size_factor
 
 __all__ = ["abtest", "judge"]
 
@@ -128,6 +128,6 @@ def _more_visitors(groups: Sequence[Group], first: Group, rival: Group, alpha: f
     gap, error = first.mean - rival.mean, math.sqrt(first.spread**2 / first.n + rival.spread**2 / rival.n)
     if gap <= 1e-9 * error:
         return None
-    times = times_as_many(gap, error, tail_of_each(1 - alpha, len(groups)))
+    times = sample_size_factor(gap, error, tail_of_each(1 - alpha, len(groups)))
     times = max(times, 2.0)  # the test of rare conversions asks for more than the normal law
     return math.ceil(sum(group.n for group in groups) * (times - 1))

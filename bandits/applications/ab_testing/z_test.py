@@ -23,7 +23,7 @@ from scipy.special import ndtri
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray, IntArray
 
-__all__ = ["always_valid", "check_alpha", "group_sequential", "times_as_many", "visitors_needed", "z_scores"]
+__all__ = ["always_valid", "check_alpha", "group_sequential", "sample_size_factor", "visitors_needed", "z_scores"]
 
 POWER = 0.8  # with which a test of the length that we name finds a difference
 
@@ -54,7 +54,7 @@ def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
     return float(((bar + spread) / (first - second)) ** 2)
 
 
-def times_as_many(gap: float, error: float, tail: float) -> float:
+def sample_size_factor(gap: float, error: float, tail: float) -> float:
     """How many times as many visitors find a difference with a power of 80 %; infinite if there is none.
 
     It must be ``z_tail + z_power`` standard errors, which shrink with the square root of the visitors.

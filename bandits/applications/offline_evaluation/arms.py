@@ -10,7 +10,7 @@ from typing import Any
 from ..._text.wording import listed, some
 from ...analysis.statistics.groups import Group, difference, interval
 from ..ab_testing.verdict import p_text
-from ..ab_testing.z_test import times_as_many
+from ..ab_testing.z_test import sample_size_factor
 from .phrases import Unit, longer
 
 __all__ = ["ArmComparison", "called", "compare_arms"]
@@ -76,7 +76,7 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
         words = _open(rows, worse, unit)
         if len(rows) == 2:
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
-            words += longer(times_as_many(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
+            words += longer(sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
     return ArmComparison(tuple(rows), decided, bool(worse), words, page)
 
 

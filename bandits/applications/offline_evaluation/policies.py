@@ -14,7 +14,7 @@ from scipy.special import ndtri
 
 from ..._text.wording import listed
 from ...analysis.results.log import Log
-from ..ab_testing.z_test import times_as_many
+from ..ab_testing.z_test import sample_size_factor
 from .phrases import Unit, longer
 
 __all__ = ["REPLAY", "SIMULATOR", "conclusions", "doubts", "rate_policies"]
@@ -75,7 +75,7 @@ def conclusions(
         lines = [f"{name} would have done better than {against['policy']}: {figures}."]
     else:
         lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
-        lines[0] += longer(times_as_many(gain, error, tail), name)
+        lines[0] += longer(sample_size_factor(gain, error, tail), name)
     worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
         beaten = [row["policy"] for row in others if row["policy"] in worse]

@@ -27,11 +27,11 @@ from ...errors import BadParameter, PolicyFileError, UnsupportedProblem, in_one_
 from ...numerics.arrays import FloatArray
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Feedback, Problem, method
-from ...simulation.delays.round_state import Reminder
+from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import build_for, problem_for
 from ...simulation.specs import Spec
-from ...simulation.validation import Referee
+from ...simulation.validation import RoundValidator
 from ...version import __version__
 from .arms import Absence, with_more_arms, with_room
 from .chances import Chances
@@ -107,8 +107,8 @@ class Policy:
         self.left: FloatArray | None = None if stated.budgets is None else budgets_of(stated.budgets)
         self._agent = self._new_agent()
         wipe(self._agent, self._new_agent())
-        self._referee = Referee(self.problem, MIN_LANES)
-        self._reminder = Reminder(self._agent, self.problem)
+        self._validator = RoundValidator(self.problem, MIN_LANES)
+        self._round_state = RoundState(self._agent, self.problem)
         self._reminded = False  # whether the agent was reminded of another round than the last
         self._waiting: OrderedDict[int, _Waiting] = OrderedDict()  # a dict looks long for its first entry
         self._absence: Absence | None = None
@@ -134,12 +134,12 @@ class Policy:
             if arm is not None:
                 raise BadParameter("say which arm to use, or which are absent, and not both")
             self._absence = self._absence or Absence(self.problem, self._new_agent)
-            arm = self._referee.action(self._absence.choose(self._agent, t, seen, absent))[..., 0].tolist()
-        chosen = self._referee.action(self._agent.act(t, seen))[..., 0].tolist()
+            arm = self._validator.action(self._absence.choose(self._agent, t, seen, absent))[..., 0].tolist()
+        chosen = self._validator.action(self._agent.act(t, seen))[..., 0].tolist()
         if arm is None or spent_all:
             arm = self.problem.n_arms - 1 if spent_all else chosen
         arm = tuple(arm) if isinstance(arm, list) else arm
-        notes = [np.array(note[..., 0]) for note in self._reminder.notes(seen, repeated(arm))]
+        notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
         if played := method(self._agent, "played"):
             played(t, repeated(arm))
         self.t, self._reminded, self._waiting[t] = t, False, _Waiting(arm, notes)
@@ -172,7 +172,7 @@ class Policy:
         # as one before the last visitor: agents that forget count rounds
         self._learnt = max(self._learnt + 1, self.t)
         if t != self.t or self._reminded:
-            self._reminder.remind(self._learnt, [repeated(note) for note in notes])
+            self._round_state.remind(self._learnt, [repeated(note) for note in notes])
             self._reminded = True
         if self.left is not None and paid is not None:
             self.left -= paid

@@ -1,8 +1,5 @@
 """Any pipeline as what samplers of diffusions ask for: a noise model with its schedule, and a codec.
 
-A `Denoiser` has ``schedule``, ``digest``, ``image_shape``, ``first``, ``prompt``, ``eps``, ``encode`` and ``decode``,
-as `StableDiffusion` explains them.
-
 A rectified flow knows what a noise predictor knows. With a^2 = alpha and b^2 = 1 - alpha, a point ``z = a x + b e`` of
 a diffusion lies on the flow's path once it is divided by a + b:
 
@@ -13,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, Protocol, runtime_checkable
 
 import torch
 from torch import Tensor
@@ -37,6 +34,38 @@ _BY_CLASS = {  # by the class of diffusers; any other is tried as a Stable Diffu
     "DDPMPipeline": PixelDiffusion,
     "DDIMPipeline": PixelDiffusion,
 }
+
+
+@runtime_checkable
+class Denoiser(Protocol):
+    """A pipeline that predicts noise in its latents.
+
+    Attributes:
+        schedule: Its noise levels.
+        digest: Hash of what was loaded.
+    """
+
+    schedule: Schedule
+    digest: str
+
+    @property
+    def image_shape(self) -> tuple[int, int, int]:
+        """Shape (C, H, W) of the images that it was made for."""
+
+    def first(self, steps: int) -> int:
+        """The offset of a sampler of so many steps."""
+
+    def prompt(self, text: str = "") -> Any:
+        """Condition that a text stands for."""
+
+    def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
+        """Noise in latents z (B, ...) at the indices t (B,)."""
+
+    def encode(self, x: Tensor) -> Tensor:
+        """Latents of images (B, C, H, W) in [-1, 1]."""
+
+    def decode(self, z: Tensor) -> Tensor:
+        """Images of latents, not clamped."""
 
 
 class FlowEps:
@@ -81,9 +110,6 @@ class FlowDenoiser(FlowEps):
     def prompt(self, text: str = "") -> Any:
         """Condition that a text stands for, not weighted beyond what it says."""
         return self.pipeline.prompt(text, 1.0) if isinstance(self.pipeline, Flux) else self.pipeline.prompt(text)
-
-
-Denoiser: TypeAlias = StableDiffusion | PixelDiffusion | FlowDenoiser
 
 
 def adapter_for(folder: Path) -> Any:

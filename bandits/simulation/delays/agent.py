@@ -24,16 +24,16 @@ import numpy as np
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.streams import Streams
 from ...protocol import Agent, Feedback, Problem, method
-from .arm_reset import Renewal
-from .masked_update import Withheld
-from .queues import OneByOne, Parcel, Post, Together
-from .round_state import Reminder
+from .arm_reset import ArmReset
+from .masked_update import MaskedUpdate
+from .queues import ConstantDelayQueue, DelayedRewards, DelayQueue, RandomDelayQueue
+from .round_state import RoundState
 from .schedule import Arrivals
 
-__all__ = ["Late"]
+__all__ = ["DelayedAgent"]
 
 
-class Late:
+class DelayedAgent:
     """Plays as an agent does whose rewards arrive late.
 
     Args:
@@ -58,15 +58,15 @@ class Late:
         renewed: Callable[[int], IntArray | None] | None = None,
     ) -> None:
         self.agent, self._every = agent, arrivals.batch_every
-        self._reminder = Reminder(agent, problem)
-        self._learn_each = None if self._reminder.needed else learns_each(agent)
+        self._round_state = RoundState(agent, problem)
+        self._learn_each = None if self._round_state.needed else learns_each(agent)
         in_turns = self._learn_each is None or self._every > 1 or renewed is not None
-        self._post: Post = (
-            Together(arrivals, streams.delay, horizon)
+        self._queue: DelayQueue = (
+            ConstantDelayQueue(arrivals, streams.delay, horizon)
             if arrivals.together
-            else OneByOne(arrivals, streams.delay, horizon, in_turns=in_turns)
+            else RandomDelayQueue(arrivals, streams.delay, horizon, in_turns=in_turns)
         )
-        self._withheld = Withheld(agent, problem, streams.size)
+        self._masked_update = MaskedUpdate(agent, problem, streams.size)
         self._played = method(agent, "played")
         self._context: Any = None
         if answer := method(agent, "answer"):
@@ -74,16 +74,16 @@ class Late:
         self._regret = np.full(streams.size, np.nan)  # for the log alone
         self._lists = problem.n_places is not None
         self._renewed, self._lane = renewed, np.arange(streams.size)
-        self._renewal = None if renewed is None else Renewal(agent, problem, streams.size)
+        self._arm_reset = None if renewed is None else ArmReset(agent, problem, streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""
         self._context = context
-        if self._renewed is not None and self._renewal is not None:
+        if self._renewed is not None and self._arm_reset is not None:
             if (arm := self._renewed(t)) is not None:
-                self._renewal.replaced(arm)
+                self._arm_reset.replaced(arm)
             if (t - 1) % self._every == 0:
-                self._renewal.forget()
+                self._arm_reset.forget()
         return self.agent.act(t, context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -93,36 +93,36 @@ class Late:
         self._send(t, action, feedback)
         if t % self._every:
             return
-        if self._renewal is not None:
-            self._renewal.forget()
+        if self._arm_reset is not None:
+            self._arm_reset.forget()
         if self._learn_each is not None:
             self._learn_all(t, self._learn_each)
             return
-        for then, parcel in self._receive(t):
-            self._update(then, parcel)
+        for then, rewards in self._receive(t):
+            self._update(then, rewards)
 
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Send a play off, with notes of all that its update will need; they are taken off again from the end."""
-        notes = self._reminder.notes(self._context, action)
+        notes = self._round_state.notes(self._context, action)
         if feedback.observations is not None and self._learn_each is None:
             notes.append(feedback.observations)
-        if self._renewal is not None:
-            notes.append(self._renewal.times[action, self._lane])
+        if self._arm_reset is not None:
+            notes.append(self._arm_reset.times[action, self._lane])
         if self._lists:
             notes.append(action)
-        self._post.send(t, action[0] if self._lists else action, feedback.reward, notes)
+        self._queue.send(t, action[0] if self._lists else action, feedback.reward, notes)
 
-    def _receive(self, t: int) -> Iterator[tuple[int, Parcel]]:
+    def _receive(self, t: int) -> Iterator[tuple[int, DelayedRewards]]:
         """What arrives in round t, and the round that it counts for.
 
         Rewards of a batch count as those of its rounds: an agent that draws random numbers needs different ones.
         """
-        for turn, parcel in enumerate(self._post.receive(t)):
-            if self._renewal is not None:
-                parcel = self._of_present_arms(parcel, self._renewal.times)
+        for turn, rewards in enumerate(self._queue.receive(t)):
+            if self._arm_reset is not None:
+                rewards = self._of_present_arms(rewards, self._arm_reset.times)
             if self._lists:
-                parcel = parcel._replace(action=parcel.notes[-1], notes=parcel.notes[:-1])
-            yield min(t - self._every + 1 + turn, t), parcel
+                rewards = rewards._replace(action=rewards.notes[-1], notes=rewards.notes[:-1])
+            yield min(t - self._every + 1 + turn, t), rewards
 
     def _learn_all(self, t: int, learn_each: Callable[..., None]) -> None:
         """Hand over what arrives; all that counts for round t in one call, so each has a random number of its own."""
@@ -141,23 +141,23 @@ class Late:
             plays = [(action, reward, self._lane if lanes is None else lanes) for action, reward, lanes in last]
             learn_each(t, *(np.concatenate(parts) for parts in zip(*plays, strict=True)))
 
-    def _update(self, t: int, parcel: Parcel) -> None:
+    def _update(self, t: int, rewards: DelayedRewards) -> None:
         """Call `update` for at most one play of each replication."""
-        action, reward, notes, arrived, _ = parcel
-        feedback = Feedback(reward, self._regret, *self._reminder.remind(t, notes))
+        action, reward, notes, arrived, _ = rewards
+        feedback = Feedback(reward, self._regret, *self._round_state.remind(t, notes))
         if self._lists and arrived is not None and feedback.observations is not None:
             feedback.observations[:, ~arrived] = np.nan  # as if nobody had looked
         if arrived is None or self._lists:
             self.agent.update(t, action, feedback)
         else:
-            self._withheld.update(t, action, feedback, arrived)
+            self._masked_update.update(t, action, feedback, arrived)
 
-    def _of_present_arms(self, parcel: Parcel, times: IntArray) -> Parcel:
+    def _of_present_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
         """Without the rewards of arms that were replaced after the play."""
-        *notes, then = parcel.notes
-        present = then == times[parcel.action, self._lane]
-        arrived = present if parcel.arrived is None else present & parcel.arrived
-        return parcel._replace(notes=notes, arrived=None if arrived.all() else arrived)
+        *notes, then = rewards.notes
+        present = then == times[rewards.action, self._lane]
+        arrived = present if rewards.arrived is None else present & rewards.arrived
+        return rewards._replace(notes=notes, arrived=None if arrived.all() else arrived)
 
 
 def learns_each(agent: Agent) -> Callable[..., None] | None:

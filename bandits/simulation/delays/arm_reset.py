@@ -14,10 +14,10 @@ from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
 from ..state import leaves, part
 
-__all__ = ["Renewal"]
+__all__ = ["ArmReset"]
 
 
-class Renewal:
+class ArmReset:
     """Knows how an agent began, and which arms it has yet to forget.
 
     Args:

@@ -23,7 +23,7 @@ from ...numerics.kernels import kernel, unsigned
 from ...protocol import Abilities, Agent, Feedback, Problem, method
 from ..state import Leaf, leaves, part
 
-__all__ = ["Withheld", "put_aside"]
+__all__ = ["MaskedUpdate", "put_aside"]
 
 BoolArray = NDArray[np.bool_]
 Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
@@ -50,7 +50,7 @@ def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> N
             table[i, unsigned(action[b] * by_arm), b] = aside[i, j]
 
 
-class Withheld:
+class MaskedUpdate:
     """Updates an agent in some replications.
 
     Args:

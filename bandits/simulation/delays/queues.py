@@ -1,6 +1,6 @@
-"""Rewards on their way to an agent: together, where a round's arrive in one later round, or each in its own time.
+"""Queues of delayed rewards, for a constant delay and for random delays.
 
-`OneByOne` alone could do both. But it writes down every reward by itself, which about doubles the time of a round.
+`RandomDelayQueue` alone could do both, but it stores each reward separately, which about doubles a round's time.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,10 +18,10 @@ from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Stream
 from .schedule import Arrivals
 
-__all__ = ["OneByOne", "Parcel", "Post", "Together"]
+__all__ = ["ConstantDelayQueue", "DelayQueue", "DelayedRewards", "RandomDelayQueue"]
 
 
-class Parcel(NamedTuple):
+class DelayedRewards(NamedTuple):
     """Plays whose rewards arrive now: at most one of each replication, or with ``lanes`` any number.
 
     Attributes:
@@ -38,81 +38,94 @@ class Parcel(NamedTuple):
     lanes: IntArray | None = None
 
 
-class Together:
+@runtime_checkable
+class DelayQueue(Protocol):
+    """Holds rewards from the round of their play to the round of their arrival."""
+
+    def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
+        """Queue the rewards of round t."""
+
+    def receive(self, t: int) -> Iterator[DelayedRewards]:
+        """Yield the rewards that arrive in round t, in the order of their plays."""
+
+
+class ConstantDelayQueue:
     """Rewards of a round that arrive in the same later round in all replications, but for those that never arrive."""
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int) -> None:
         self._delay, self._end_of_batch, self._missing = arrivals.constant, arrivals.end_of_batch, arrivals.missing
         self._stream, self._horizon = stream, horizon
-        self._way: deque[tuple[int, Parcel]] = deque()
+        self._pending: deque[tuple[int, DelayedRewards]] = deque()
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
-        """Send off the rewards of round t."""
+        """Queue the rewards of round t."""
         due = self._end_of_batch(t + self._delay)
         if due <= self._horizon:
             arrived = self._stream.uniform(t) >= self._missing if self._missing else None
-            self._way.append((due, Parcel(action.copy(), reward.copy(), [note.copy() for note in notes], arrived)))
+            self._pending.append(
+                (due, DelayedRewards(action.copy(), reward.copy(), [note.copy() for note in notes], arrived))
+            )
 
-    def receive(self, t: int) -> Iterator[Parcel]:
-        """What arrives in round t, in the order of the plays."""
-        while self._way and self._way[0][0] <= t:
-            yield self._way.popleft()[1]
+    def receive(self, t: int) -> Iterator[DelayedRewards]:
+        """Yield the rewards that arrive in round t, in the order of their plays."""
+        while self._pending and self._pending[0][0] <= t:
+            yield self._pending.popleft()[1]
 
 
-class Way(NamedTuple):
-    """Plays whose rewards are on their way, on S sheets of `_LINES` lines.
+class PendingBuffer(NamedTuple):
+    """Pending rewards, bucketed by round of arrival, in S blocks of `_BLOCK_SIZE` entries.
 
-    A sheet holds plays whose rewards arrive in the same round. It is used again after this round, while it is still in
-    the cache. The sheets of a round form a ring: after the last one comes the first.
+    A block holds plays whose rewards arrive in the same round. It is used again after this round, while it is still in
+    the cache. The blocks of a round form a ring: after the last one comes the first.
     """
 
-    lines: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _LINES, 2 + n)
-    after: IntArray  # next sheet of the round, and last the first empty sheet, where -1 is none, (S + 1,)
-    sheet: IntArray  # last sheet of each round, (T + 1,)
+    entries: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _BLOCK_SIZE, 2 + n)
+    after: IntArray  # next block of the round, and last the first empty block, where -1 is none, (S + 1,)
+    block: IntArray  # last block of each round, (T + 1,)
     number: IntArray  # of plays whose rewards arrive in each round, (T + 1,)
 
 
-_LINES = 32
+_BLOCK_SIZE = 32
 
 
 @kernel
 def send(
-    lines: IntArray, after: IntArray, sheet: IntArray, number: IntArray,
+    entries: IntArray, after: IntArray, block: IntArray, number: IntArray,
     t: int, delay: FloatArray, action: IntArray, values: IntArray, first: int,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Write down the plays of round t, from replication ``first`` on; return the one for which there is no sheet."""
+    """Store the plays of round t, from replication ``first`` on; return the one for which there is no block."""
     for b in range(first, action.size):
         if not delay[b] < number.size - t:
             continue
         due = unsigned(t + int(delay[b]))
-        line = number[due] & (_LINES - 1)
-        if line == 0:
+        entry = number[due] & (_BLOCK_SIZE - 1)
+        if entry == 0:
             new = after[-1]
             if new < 0:
                 return b
             after[-1] = after[unsigned(new)]
-            last = unsigned(sheet[due] if number[due] else new)
+            last = unsigned(block[due] if number[due] else new)
             after[unsigned(new)] = after[last] if number[due] else new
             after[last] = new
-            sheet[due] = new
-        s, i = unsigned(sheet[due]), unsigned(line)
+            block[due] = new
+        s, i = unsigned(block[due]), unsigned(entry)
         number[due] += 1
-        lines[s, i, 0], lines[s, i, 1] = b, action[b]
+        entries[s, i, 0], entries[s, i, 1] = b, action[b]
         for j in range(values.shape[0]):
-            lines[s, i, unsigned(2 + j)] = values[j, b]
+            entries[s, i, unsigned(2 + j)] = values[j, b]
     return action.size
 
 
 @kernel
-def receive(lines: IntArray, after: IntArray, sheet: int, plays: IntArray) -> None:
-    """Copy the plays of a round, of which the last sheet is given, as columns (2 + n, m), and empty its sheets."""
-    at = after[unsigned(sheet)]
-    after[unsigned(sheet)], after[-1] = after[-1], at
-    for start in range(0, plays.shape[1], _LINES):
-        s, filled = unsigned(at), min(_LINES, plays.shape[1] - start)
+def receive(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
+    """Copy the plays of a round, of which the last block is given, as columns (2 + n, m), and empty its blocks."""
+    at = after[unsigned(block)]
+    after[unsigned(block)], after[-1] = after[-1], at
+    for start in range(0, plays.shape[1], _BLOCK_SIZE):
+        s, filled = unsigned(at), min(_BLOCK_SIZE, plays.shape[1] - start)
         for j in range(plays.shape[0]):
             for i in range(filled):
-                plays[j, unsigned(start + i)] = lines[s, unsigned(i), j]
+                plays[j, unsigned(start + i)] = entries[s, unsigned(i), j]
         at = after[s]
 
 
@@ -144,8 +157,8 @@ def take_turn(plays: IntArray, turn: IntArray) -> IntArray:
     return taken
 
 
-class OneByOne:
-    """Rewards that arrive each in its own time.
+class RandomDelayQueue:
+    """Queue for rewards that each have their own random delay.
 
     Args:
         arrivals: When they arrive.
@@ -156,11 +169,13 @@ class OneByOne:
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int, *, in_turns: bool = True) -> None:
         self._arrivals, self._stream, self._in_turns = arrivals, stream, in_turns
-        self._way = Way(np.empty((0, _LINES, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64))
+        self._pending = PendingBuffer(
+            np.empty((0, _BLOCK_SIZE, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64)
+        )
         self._notes: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []  # rows, dtype and shape of each
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
-        """Send off the rewards of round t."""
+        """Queue the rewards of round t."""
         delay, reward = self._arrivals.delays(t, reward, self._stream)
         values = reward[None].view(np.int64)
         if notes:
@@ -170,37 +185,34 @@ class OneByOne:
             rows = [slice(*both) for both in pairwise(ends)]
             self._notes = [(own, note.dtype, note.shape) for own, note in zip(rows, notes, strict=True)]
         first = 0
-        while (first := send(*self._way, t, delay, action, values, first)) < action.size:
-            self._add_sheets(2 + len(values))
+        while (first := send(*self._pending, t, delay, action, values, first)) < action.size:
+            self._add_blocks(2 + len(values))
 
-    def receive(self, t: int) -> Iterator[Parcel]:
-        """What arrives in round t, in the order of the plays."""
-        way = self._way
-        if not (n := int(way.number[t])):
+    def receive(self, t: int) -> Iterator[DelayedRewards]:
+        """Yield the rewards that arrive in round t, in the order of their plays."""
+        pending = self._pending
+        if not (n := int(pending.number[t])):
             return
-        plays = np.empty((way.lines.shape[2], n), dtype=np.int64)
-        receive(way.lines, way.after, int(way.sheet[t]), plays)
+        plays = np.empty((pending.entries.shape[2], n), dtype=np.int64)
+        receive(pending.entries, pending.after, int(pending.block[t]), plays)
         if not self._in_turns:
-            yield Parcel(plays[1], plays[2].view(np.float64), lanes=plays[0])
+            yield DelayedRewards(plays[1], plays[2].view(np.float64), lanes=plays[0])
             return
         turns, complete = turns_of(plays[0], self._stream.size)
         for number, turn in enumerate(turns):
             own = take_turn(plays, turn)
             notes = [_value(own[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
-            yield Parcel(own[1], own[2].view(np.float64), notes, None if number < complete else turn >= 0)
+            yield DelayedRewards(own[1], own[2].view(np.float64), notes, None if number < complete else turn >= 0)
 
-    def _add_sheets(self, width: int) -> None:
+    def _add_blocks(self, width: int) -> None:
         """Make room for twice as many plays."""
-        lines, after, *rounds = self._way
-        old = len(lines)
-        new = max(old, 2 * self._stream.size // _LINES, 16)
-        room = np.empty((old + new, _LINES, width), dtype=np.int64)
-        room[:old, :, : lines.shape[2]] = lines
+        entries, after, *rounds = self._pending
+        old = len(entries)
+        new = max(old, 2 * self._stream.size // _BLOCK_SIZE, 16)
+        room = np.empty((old + new, _BLOCK_SIZE, width), dtype=np.int64)
+        room[:old, :, : entries.shape[2]] = entries
         links = np.concatenate([after[:-1], np.arange(old + 1, old + new), after[-1:], [old]])
-        self._way = Way(room, links, *rounds)
-
-
-Post: TypeAlias = Together | OneByOne
+        self._pending = PendingBuffer(room, links, *rounds)
 
 
 def _bits(note: NDArray[Any]) -> IntArray:

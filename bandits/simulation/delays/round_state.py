@@ -13,10 +13,10 @@ from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
 from .masked_update import put_aside
 
-__all__ = ["Reminder"]
+__all__ = ["RoundState"]
 
 
-class Reminder:
+class RoundState:
     """Takes notes of a round, and gives them back to the agent.
 
     They are the arrays that the agent names in ``remembers``, or else the context, from which `act` is called again.

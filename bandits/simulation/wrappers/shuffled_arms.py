@@ -14,7 +14,7 @@ import numpy as np
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
 from ...protocol import Agent, Feedback, Problem, method
-from ..validation import Referee
+from ..validation import RoundValidator
 
 __all__ = ["Shuffled", "why_not_shuffled"]
 
@@ -36,11 +36,11 @@ class Shuffled:
         if method(agent, "answer"):
             self.answer = self._translated
         self._lists = problem.n_places is not None
-        self._lane, self._referee = np.arange(streams.size), Referee(problem, streams.size, streams.first)
+        self._lane, self._validator = np.arange(streams.size), RoundValidator(problem, streams.size, streams.first)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""
-        arm: IntArray = self._order[self._referee.action(self._agent.act(t, context)), self._lane]
+        arm: IntArray = self._order[self._validator.action(self._agent.act(t, context)), self._lane]
         return arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -14,14 +14,14 @@ import numpy as np
 from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Feedback, Problem
 from ..delays.agent import learns_each
-from ..delays.masked_update import Withheld
+from ..delays.masked_update import MaskedUpdate
 
-__all__ = ["Places"]
+__all__ = ["SlateAgent"]
 
 _AS_THE_AGENT = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
 
 
-class Places:
+class SlateAgent:
     """Plays lists as an agent does that knows one arm at a time.
 
     Args:
@@ -58,10 +58,10 @@ class Places:
         """Arms that are in the list already, or not there at all."""
         return self._taken if self._absent is None else self._taken | self._absent(t)
 
-    def fill(self, agent: Any) -> Places:
+    def fill(self, agent: Any) -> SlateAgent:
         """Play with this agent, which was built for `problem`."""
         self.agent, self._learn_each = agent, learns_each(agent)
-        self._withheld = Withheld(agent, self.problem, self._lane.size)
+        self._masked_update = MaskedUpdate(agent, self.problem, self._lane.size)
         return self
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -83,6 +83,6 @@ class Places:
             if seen.all():
                 self.agent.update(t, arm, Feedback(value, self._regret))
             elif seen.any():
-                self._withheld.update(
+                self._masked_update.update(
                     t, np.where(seen, arm, 0), Feedback(np.where(seen, value, 0.0), self._regret), seen
                 )

@@ -12,11 +12,11 @@ from scipy import stats
 from bandits.analysis.statistics.comparison import Sample, compare_samples
 from bandits.analysis.statistics.correction import holm
 from bandits.analysis.statistics.intervals import (
+    cap_by_p_values,
     chance_of_least_mean,
-    efficient,
     log_slopes,
     mean_interval,
-    no_surer,
+    pareto_mask,
     quantile_interval,
     quantiles,
     share_best,
@@ -309,10 +309,10 @@ def test_the_chance_that_one_of_two_means_is_less_is_that_of_the_paired_t_test(n
 
 def test_no_agent_is_likelier_the_best_than_tests_allow():
     chances = np.array([0.01, 0.98, 0.01])
-    assert no_surer(chances, np.array([1e-4, 0.0, 0.03])) == pytest.approx(chances)
-    assert no_surer(chances, np.array([1e-4, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.09])
-    assert no_surer(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.24, 0.75, 0.01])
-    assert no_surer(np.ones(1), np.zeros(1)) == 1
+    assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.03])) == pytest.approx(chances)
+    assert cap_by_p_values(chances, np.array([1e-4, 0.0, 0.06])) == pytest.approx([0.01, 0.9, 0.09])
+    assert cap_by_p_values(chances, np.array([0.5, 0.0, 0.06])) == pytest.approx([0.24, 0.75, 0.01])
+    assert cap_by_p_values(np.ones(1), np.zeros(1)) == 1
 
 
 def test_slopes_are_polyfits_and_their_mean_is_the_slope_of_the_mean(rng):
@@ -334,7 +334,7 @@ def test_the_interval_of_a_slope_covers_although_rounds_depend_on_each_other(rng
 
 def test_efficient_points_are_those_that_none_beats():
     points = np.array([[1, 5], [2, 2], [2, 3], [5, 1], [5, 1], [6, 6], [math.nan, 0]])
-    assert efficient(points).tolist() == [True, True, False, True, True, False, False]
+    assert pareto_mask(points).tolist() == [True, True, False, True, True, False, False]
 
 
 @pytest.mark.parametrize("level", [0, 1, 1.5, -0.1, "x", math.nan])

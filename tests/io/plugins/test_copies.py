@@ -14,7 +14,7 @@ import pytest
 from bandits import load_plugin
 from bandits.io.plugins.files import make_importable
 from bandits.io.plugins.sources import Source
-from bandits.scheduler.isolated_call import Apart
+from bandits.scheduler.isolated_call import IsolatedCall
 
 ELSEWHERE = [Source("/on/another/machine", "helper.py", b"")]
 COPY = f"from bandits.io.plugins.files import Source, make_importable; make_importable({ELSEWHERE})"
@@ -33,7 +33,7 @@ def test_the_copy_of_a_worker_goes_with_the_worker(copies, plugin):
     file = plugin("")
     load_plugin(file)
     file.unlink()
-    with Apart() as apart:
+    with IsolatedCall() as apart:
         apart("loading", os.getpid)
         assert len(copies()) == 1
     assert copies() == []

@@ -11,7 +11,7 @@ import numpy as np
 from ...._text.numbers import number
 from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray, IntArray
-from ...results.cells import CellFacts
+from ...results.cells import CellInfo
 from ...results.log import Log
 from ..bands import OF_SINGLES, at_round, check_band, explained
 from ..panels import Grid, moment, need_replications, not_shown
@@ -82,7 +82,7 @@ def draw_allocation(
     return grid.finish(title, missing=missing)
 
 
-def _groups(facts: CellFacts, at: int | None) -> list[_Group]:
+def _groups(facts: CellInfo, at: int | None) -> list[_Group]:
     """Suboptimal arms in order; where there are many, the minor ones together at the end."""
     if facts.bound is None or facts.bound.allocation is None:
         return []
@@ -97,7 +97,7 @@ def _groups(facts: CellFacts, at: int | None) -> list[_Group]:
     return [*groups, _Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum()))] if rest.size else groups
 
 
-def _reason(facts: CellFacts) -> str:
+def _reason(facts: CellInfo) -> str:
     """Why there is nothing to compare with."""
     if facts.bound is None:
         return "no bound is known"

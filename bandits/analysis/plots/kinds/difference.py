@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ....errors import BadParameter, NotLogged, RunFolderError
-from ...results.cells import CellFacts, by_environment, choose
+from ...results.cells import CellInfo, by_environment, choose
 from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
 from ...statistics.comparison import LARGER_IS_BETTER, cost_sign
@@ -57,7 +57,7 @@ def draw_difference(
     everybody = opened.select(None, environments)
     column = everybody.column(column)
     shown = {facts.cell for facts in everybody.select(agents).cells}
-    references: dict[str, CellFacts] = {}
+    references: dict[str, CellInfo] = {}
     bands: dict[str, dict[str, Band]] = {}  # by environment and agent
     missing = {}
     for environment, cells in by_environment(everybody.cells).items():
@@ -81,7 +81,7 @@ def draw_difference(
     return grid.finish(explained(f"paired difference of {what}", band, most), notes, missing)
 
 
-def _reference(opened: Log, cells: list[CellFacts], name: str | None, shown: set[str], column: str) -> CellFacts | None:
+def _reference(opened: Log, cells: list[CellInfo], name: str | None, shown: set[str], column: str) -> CellInfo | None:
     """The agent to compare with on one environment; None where it did not play."""
     if name is None:
         sign = cost_sign(column)
@@ -95,14 +95,14 @@ def _reference(opened: Log, cells: list[CellFacts], name: str | None, shown: set
     return named[0] if named else None
 
 
-def _called(cells: list[CellFacts], name: str) -> list[CellFacts]:
+def _called(cells: list[CellInfo], name: str) -> list[CellInfo]:
     try:
         return choose(cells, [name])
     except BadParameter:
         return []
 
 
-def _difference(opened: Log, facts: CellFacts, other: CellFacts, kind: str, column: str) -> Band:
+def _difference(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column: str) -> Band:
     """Band of the differences in the replications and at the rounds that both have."""
     if facts.noise != other.noise:
         raise BadParameter(
@@ -127,7 +127,7 @@ def _difference(opened: Log, facts: CellFacts, other: CellFacts, kind: str, colu
     return replace(band, replications=played * facts.block)
 
 
-def _draw_panel(panel: Any, other: CellFacts, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
+def _draw_panel(panel: Any, other: CellInfo, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
     panel.axhline(0.0, color="black", linewidth=0.9)
     shown = draw_bands(panel, bands, labels)
     log_t, _ = log_axes(log, "x" if stationary(other.bound) else "")

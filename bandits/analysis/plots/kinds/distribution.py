@@ -10,7 +10,7 @@ import numpy as np
 from ...._text.wording import count
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
-from ...results.cells import CellFacts, by_environment
+from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
@@ -89,7 +89,7 @@ def draw_distribution(
     return grid.finish(title, environment_notes(cells))
 
 
-def _wide(cells: list[CellFacts], values: dict[str, FloatArray]) -> bool:
+def _wide(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
     """Whether all regrets are positive, and medians on some environment so different that small ones would be lost."""
     if any(values[facts.cell].min() <= 0 for facts in cells):
         return False
@@ -99,7 +99,7 @@ def _wide(cells: list[CellFacts], values: dict[str, FloatArray]) -> bool:
 
 def _draw_panel(
     panel: Any,
-    cells: list[CellFacts],
+    cells: list[CellInfo],
     values: dict[str, FloatArray],
     means: dict[str, tuple[Any, Any, Any]],
     labels: list[str],

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ....errors import BadParameter, NotLogged
-from ...results.cells import CellFacts, by_environment
+from ...results.cells import CellInfo, by_environment
 from ...results.log import Band, Log
 from ..bands import check_band, draw_bands, explained, over_time, scaled
 from ..heights import limit_height
@@ -80,7 +80,7 @@ def draw_ratio(
     return grid.finish(title, missing=missing)
 
 
-def _over_bound(band: Band, facts: CellFacts) -> Band:
+def _over_bound(band: Band, facts: CellInfo) -> Band:
     """From round 10 on: earlier, ln t is so small that the ratio says nothing."""
     late = band.t >= min(10, facts.horizon)
     assert facts.bound is not None

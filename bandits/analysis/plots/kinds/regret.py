@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ....errors import BadParameter
-from ...results.cells import CellFacts, by_environment
+from ...results.cells import CellInfo, by_environment
 from ...results.log import Band, Log
 from ...results.tables import environment_notes
 from ..bands import check_band, draw_bands, explained, over_time
@@ -68,7 +68,7 @@ def draw_regret(
 
 
 def _draw_panel(
-    panel: Any, cells: Sequence[CellFacts], bands: dict[str, Band], labels: list[str], log: str, column: str
+    panel: Any, cells: Sequence[CellInfo], bands: dict[str, Band], labels: list[str], log: str, column: str
 ) -> None:
     shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
     t, theory = cells[0].checkpoints, {}

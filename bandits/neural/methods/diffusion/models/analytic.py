@@ -154,7 +154,7 @@ class Mixture:
         return self.weights.log() - exponent / 2
 
     def _apart(self, z: Tensor) -> Tensor:
-        """Way from z to each mean, in the component's own basis, (B, K, l)."""
+        """PendingBuffer from z to each mean, in the component's own basis, (B, K, l)."""
         return _rows_times(self.means - z.unsqueeze(-2), self.bases)
 
 
