@@ -25,6 +25,7 @@ from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec
 
 REFERENCE = Path(__file__).resolve().parent / "reference"
+BY_HAND = ("log-schema.md", "input-formats.md", "architecture.md", "glossary.md")  # beside the pages made here
 
 MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows of each: its names, or all in __all__
     "bandits": None,
@@ -82,7 +83,8 @@ def pages() -> dict[str, str]:
 def index_page(made: Iterable[str]) -> str:
     """What there is."""
     listed = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in made)
-    return f"# Reference\n\n{listed}\n\nWritten by `make docs` from the docstrings in the code: change those.\n"
+    others = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in BY_HAND)
+    return f"# Reference\n\nWritten by `make docs` from the docstrings:\n\n{listed}\n\nFormats and terms:\n\n{others}\n"
 
 
 # --- a line for each name
@@ -388,7 +390,7 @@ def main() -> None:
     made = lists()
     REFERENCE.mkdir(exist_ok=True)
     for old in REFERENCE.glob("*.md"):
-        if old.name not in made:
+        if old.name not in (*made, *BY_HAND):
             old.unlink()
     for name, text in made.items():
         (REFERENCE / name).write_text(text)

@@ -35,7 +35,7 @@ from bandits.cli import main
 from bandits.io.plugins import files as plugins
 
 ROOT = Path(__file__).parents[1]
-DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md")), ROOT / "docs/reference/input-formats.md"]
 LANGUAGES = {"python", "sh", "text", "csv", "yaml"}
 
 

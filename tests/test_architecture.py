@@ -1,4 +1,4 @@
-"""The picture in docs/architecture.md is true: imports point down, and files do not import each other in a circle."""
+"""The picture in docs/reference/architecture.md is true: imports point down, and files do not import each other in a circle."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def imports(module: str) -> set[str]:
 @cache
 def rooms() -> list[str]:
     """Names in the picture, from the bottom up; an indented one belongs to the name above it."""
-    page, names = (ROOT / "docs/architecture.md").read_text(), []
+    page, names = (ROOT / "docs/reference/architecture.md").read_text(), []
     for indented, name in re.findall(r"^    (  )?(\w+)", page, flags=re.MULTILINE):
         names.append(f"{names[-1].partition('.')[0]}.{name}" if indented else name)
     return names[::-1]

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 from agent_rules import SIZE, build, cell_of, play
 
-from bandits import agent, environment, foreign_optimiser, register_function, simulate
+from bandits import agent, environment, external_optimiser, register_function, simulate
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.job import SimulationJob
@@ -66,7 +66,7 @@ class Recorder:
 
 def test_a_late_value_comes_with_its_own_point():
     made = []
-    foreign_optimiser("recorder", lambda box, seed: made.append(Recorder(box, seed)) or made[-1])
+    external_optimiser("recorder", lambda box, seed: made.append(Recorder(box, seed)) or made[-1])
     cell = replace(cell_of(environment("black_box", delay=3), agent("recorder")), checkpoints=(8,))
     env, player = build(cell)
     play(env, player, range(1, 9))
@@ -85,7 +85,7 @@ def test_one_that_calls_the_function_itself_repeats_its_answer_and_ends_with_the
         seen.extend(function([x, 2.275]) for x in (0.0, np.pi))
         return [np.pi, 2.275]
 
-    foreign_optimiser("two_points", lambda box, seed: search)
+    external_optimiser("two_points", lambda box, seed: search)
     before = threading.active_count()
     log = simulate(environment("black_box"), agent("two_points"), horizon=9, replications=2, checkpoints=[1, 2, 9])
     regret = log.to_pandas().groupby("t").regret.mean()
@@ -109,14 +109,14 @@ def test_what_goes_wrong_in_an_optimiser_is_said():
         function([0.0, 0.0])
         raise ValueError("no valley here")
 
-    foreign_optimiser("fails", lambda box, seed: fails)
+    external_optimiser("fails", lambda box, seed: fails)
     with pytest.raises(Exception, match="no valley here"):
         simulate(environment("black_box"), agent("fails"), horizon=5)
-    foreign_optimiser("wrong", lambda box, seed: type("Wrong", (Recorder,), {"ask": lambda self: [1.0]})(box, seed))
+    external_optimiser("wrong", lambda box, seed: type("Wrong", (Recorder,), {"ask": lambda self: [1.0]})(box, seed))
     with pytest.raises(Exception, match="expected 2 finite numbers"):
         simulate(environment("black_box"), agent("wrong"), horizon=5)
     with pytest.raises(BadParameter, match=r"give lambda box, seed: Recorder\(...\)"):
-        foreign_optimiser("object", Recorder(None, 0))
+        external_optimiser("object", Recorder(None, 0))
 
 
 def test_who_cannot_play_is_left_out_with_the_reason(monkeypatch):

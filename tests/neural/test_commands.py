@@ -198,7 +198,7 @@ def test_doctor_says_what_fits(bandits, monkeypatch):
 
 
 def test_the_schema_page_names_every_column_of_a_neural_run(run):
-    page = (Path(__file__).parents[2] / "docs/log-schema.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/reference/log-schema.md").read_text()
     documented = set(re.findall(r"^\| `(log|tensors|cells): (\w+)` \| (\S.*?) \|", page, flags=re.M))
     written = set()
     for kind, path in (("cells", "cells.parquet"), ("log", "log/*/*.parquet"), ("tensors", "tensors/*/*.parquet")):

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from every_round import ENVIRONMENTS, HORIZON, REPLICATIONS, log_of
 
-from bandits import Problem, Streams, agent, environment, foreign_agent, register_agent, registry
+from bandits import Problem, Streams, agent, environment, external_agent, register_agent, registry
 from bandits.errors import BadParameter, UnsupportedProblem
 
 
@@ -37,7 +37,7 @@ class TheirUCB1:
 @pytest.fixture
 def theirs():
     TheirUCB1.made.clear()
-    foreign_agent("their_ucb1", lambda n_arms, seed, *, c=2.0: TheirUCB1(n_arms, seed, c), source="a package")
+    external_agent("their_ucb1", lambda n_arms, seed, *, c=2.0: TheirUCB1(n_arms, seed, c), source="a package")
     return TheirUCB1.made
 
 
@@ -49,12 +49,12 @@ def test_a_foreign_ucb1_plays_as_ours_does(theirs, c):
 
 
 @pytest.mark.parametrize("batch", [1, 7, 70])
-def test_a_foreign_agent_does_not_depend_on_the_batch(theirs, batch):
+def test_a_external_agent_does_not_depend_on_the_batch(theirs, batch):
     env = ENVIRONMENTS[1]
     assert log_of(agent("their_ucb1"), env, batch=batch).equals(log_of(agent("their_ucb1"), env, batch=13))
 
 
-def test_every_replication_of_a_foreign_agent_has_a_seed_of_its_own_whatever_the_batch(theirs):
+def test_every_replication_of_a_external_agent_has_a_seed_of_its_own_whatever_the_batch(theirs):
     def seeds(count=REPLICATIONS, **options):
         log_of(agent("their_ucb1"), ENVIRONMENTS[0], horizon=1, count=count, **options)
         return [policy.seed for policy in theirs[-count:]]  # before them the probe's
@@ -67,7 +67,7 @@ def test_every_replication_of_a_foreign_agent_has_a_seed_of_its_own_whatever_the
     assert not set(seeds(seed=22)) & set(whole)
 
 
-def test_a_foreign_agent_that_uses_its_seed_is_reproducible(theirs):
+def test_a_external_agent_that_uses_its_seed_is_reproducible(theirs):
     class Random:
         def __init__(self, n_arms, seed):
             self.rng, self.n_arms = np.random.default_rng(seed), n_arms
@@ -77,14 +77,14 @@ def test_a_foreign_agent_that_uses_its_seed_is_reproducible(theirs):
 
         def update(self, arm, reward): ...
 
-    foreign_agent("their_random", Random)
+    external_agent("their_random", Random)
     logs = [log_of(agent("their_random"), ENVIRONMENTS[0], batch=batch) for batch in (70, 7)]
     assert logs[0].equals(logs[1])
     pulls = np.array(logs[0]["pulls"].to_pylist())[HORIZON - 1 :: HORIZON]
     assert len({tuple(row) for row in pulls.tolist()}) > REPLICATIONS / 2
 
 
-def test_a_foreign_agent_takes_the_keyword_parameters_of_its_factory(theirs):
+def test_a_external_agent_takes_the_keyword_parameters_of_its_factory(theirs):
     assert agent("their_ucb1").parameters == {"c": 2.0}
     assert agent("their_ucb1", c=0.5).parameters == {"c": 0.5}
     log_of(agent("their_ucb1", c=0.5), ENVIRONMENTS[0], horizon=1)
@@ -95,10 +95,10 @@ def test_a_foreign_agent_takes_the_keyword_parameters_of_its_factory(theirs):
 
 def test_one_object_for_all_replications_is_refused():
     with pytest.raises(BadParameter, match="new object for each replication"):
-        foreign_agent("one_object", object())
+        external_agent("one_object", object())
 
 
-def test_a_foreign_agent_is_listed_with_its_source_and_that_it_is_slow(theirs):
+def test_a_external_agent_is_listed_with_its_source_and_that_it_is_slow(theirs):
     entry = registry.lookup("agent", "their_ucb1")
     assert entry.source == "a package"
     assert "slow" in entry.summary
@@ -155,8 +155,8 @@ class Perceptron:
     [environment("linear", n_arms=4, n_features=3), environment("relaxation", points=3, omegas=[1.0, 1.3, 1.7])],
     ids=["features of each arm", "shared features"],
 )
-def test_a_foreign_agent_gets_the_context_of_its_replication_and_of_the_round_that_it_learns_from(env, late):
-    foreign_agent("their_perceptron", TheirPerceptron)
+def test_a_external_agent_gets_the_context_of_its_replication_and_of_the_round_that_it_learns_from(env, late):
+    external_agent("their_perceptron", TheirPerceptron)
     register_agent("perceptron")(Perceptron)
     env = env.with_parameters(**late)
     logs = [log_of(agent(name), env, horizon=40, count=8) for name in ("their_perceptron", "perceptron")]
@@ -164,8 +164,8 @@ def test_a_foreign_agent_gets_the_context_of_its_replication_and_of_the_round_th
     assert len(np.unique(logs[0]["regret"].to_numpy())) > 10
 
 
-def test_a_foreign_agent_that_needs_a_context_declines_problems_without_one():
-    foreign_agent("their_perceptron", TheirPerceptron)
+def test_a_external_agent_that_needs_a_context_declines_problems_without_one():
+    external_agent("their_perceptron", TheirPerceptron)
     with pytest.raises(UnsupportedProblem, match="needs a context"):
         agent("their_perceptron").build(Problem(n_arms=2), Streams())
 
@@ -182,7 +182,7 @@ def test_a_policy_that_draws_is_asked_once_for_each_visitor_of_a_log():
 
         def update(self, arm, reward): ...
 
-    foreign_agent("drawing", Drawing)
+    external_agent("drawing", Drawing)
     it = agent("drawing").build(
         environment("linear", n_arms=5, n_features=10).build(Streams(1, 50)).problem, Streams(1, 50)
     )

@@ -12,7 +12,7 @@ import pytest
 from bandits import (
     agent,
     environment,
-    foreign_agent,
+    external_agent,
     register_agent,
     simulate,
 )
@@ -178,7 +178,7 @@ def test_a_foreign_policy_with_randomness_of_its_own_is_told_of_its_seed():
 
         def update(self, arm, reward): ...
 
-    foreign_agent("theirs", Theirs)
+    external_agent("theirs", Theirs)
     with pytest.raises(PlayError, match=r"played twice, .*its seed"):
         simulate(ARMS, agent("theirs"), horizon=20, replications=5)
 
@@ -192,7 +192,7 @@ def test_a_foreign_policy_that_selects_no_whole_number_is_told_so():
 
         def update(self, arm, reward): ...
 
-    foreign_agent("theirs", Theirs)
+    external_agent("theirs", Theirs)
     with pytest.raises(PlayError, match=r"TypeError: select_arm\(\) returned 1\.9, expected an arm"):
         simulate(ARMS, agent("theirs"), horizon=20, replications=5)
 

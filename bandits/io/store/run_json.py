@@ -1,4 +1,4 @@
-"""run.json: what a run was asked to do, and how it went. docs/log-schema.md lists its entries."""
+"""run.json: what a run was asked to do, and how it went. docs/reference/log-schema.md lists its entries."""
 
 from __future__ import annotations
 

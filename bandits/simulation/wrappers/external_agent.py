@@ -1,6 +1,6 @@
 """Play an agent from another package: one Python object per replication.
 
-    foreign_agent("their_ucb", lambda n_arms, seed: TheirUCB(n_arms, seed=seed))
+    external_agent("their_ucb", lambda n_arms, seed: TheirUCB(n_arms, seed=seed))
 
 The object has ``select_arm()`` and ``update(arm, reward)``. If they have a parameter ``context``, they get the context
 of the round: an array of shape (d, K) with the features of every arm, or of shape (d,) if all arms share them.
@@ -25,7 +25,7 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem
 from ...registry import register_agent
 
-__all__ = ["ForeignPolicy", "foreign_agent"]
+__all__ = ["ForeignPolicy", "external_agent"]
 
 
 class ForeignPolicy(Protocol):
@@ -147,7 +147,7 @@ def registered(name: str, make: Callable[..., Any], base: type, source: str, fir
     return register_agent(name, source=source)(cls)
 
 
-def foreign_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str = "") -> type:
+def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str = "") -> type:
     """Register an agent from another package, with one object per replication.
 
     Args:

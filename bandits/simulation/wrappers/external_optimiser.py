@@ -1,11 +1,11 @@
 """Play an optimiser from another package: it looks for the point with the lowest value.
 
-    foreign_optimiser("my_search", lambda box, seed: MySearch(box, seed))
+    external_optimiser("my_search", lambda box, seed: MySearch(box, seed))
 
 The object has ``ask()``, which returns a point, and ``tell(point, value)``. It may be asked again before earlier points
 have their values, if these are late. Many optimisers call the function themselves. Then return what calls them:
 
-    foreign_optimiser("powell", lambda box, seed: lambda f: minimize(f, box.mean(axis=1), method="Powell").x)
+    external_optimiser("powell", lambda box, seed: lambda f: minimize(f, box.mean(axis=1), method="Powell").x)
 
 Each replication has an object of its own, so Python is called for every replication and round.
 """
@@ -25,7 +25,7 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from .external_agent import registered, seeds_of
 
-__all__ = ["Optimiser", "OptimiserAgent", "foreign_optimiser"]
+__all__ = ["Optimiser", "OptimiserAgent", "external_optimiser"]
 
 Function = Callable[[ArrayLike], float]
 
@@ -146,7 +146,7 @@ def _search(
         points.put(error)
 
 
-def foreign_optimiser(name: str, make: Make, *, source: str = "") -> type:
+def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
     """Register an optimiser from another package, with one object per replication.
 
     Args:

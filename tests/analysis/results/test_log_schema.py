@@ -1,4 +1,4 @@
-"""docs/log-schema.md says what is on disk: every file, column and key, with its type, and no other."""
+"""docs/reference/log-schema.md says what is on disk: every file, column and key, with its type, and no other."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bandits.numerics.streams import STREAM_NUMBERS
 from bandits.registry import entries
 from bandits.simulation.job import SimulationJob
 
-DOCS = Path(__file__).parents[3] / "docs"
+DOCS = Path(__file__).parents[3] / "docs/reference"
 PAGE = (DOCS / "log-schema.md").read_text()
 PLAYERS = ("uniform", "isolated_ucb", "gosine_context_aware", "random_search", "leverage_sampling")
 

@@ -9,7 +9,7 @@ import sys
 import numpy as np
 import pytest
 
-from bandits import Policy, Problem, agent, foreign_agent, register_agent
+from bandits import Policy, Problem, agent, external_agent, register_agent
 from bandits.applications.serving import file
 from bandits.errors import PolicyFileError, UnknownName
 
@@ -86,7 +86,7 @@ class Counts:
 
 
 def test_an_agent_that_cannot_be_saved_says_why_in_one_line(tmp_path):
-    foreign_agent("lucky", Lucky)
+    external_agent("lucky", Lucky)
     with pytest.raises(PolicyFileError, match=r"lucky cannot be saved .*random' \(Random\)") as refusal:
         Policy(agent("lucky"), COINS).save(tmp_path / "lucky.npz")
     assert "\n" not in str(refusal.value)
