@@ -1,4 +1,4 @@
-"""The picture in docs/reference/architecture.md is true: imports point down, and files do not import each other in a circle."""
+"""The picture on the page Architecture is true: imports point down, and no files import each other in a circle."""
 
 from __future__ import annotations
 

@@ -186,5 +186,5 @@ def test_the_page_is_of_the_version_that_is_written(full_runs):
 
 
 def test_the_table_of_streams_is_that_of_the_code():
-    page = (DOCS / "reproducibility.md").read_text()
+    page = (DOCS.parent / "reproducibility.md").read_text()
     assert {name: int(cells[0]) for name, cells in rows_of(page, "stream").items()} == STREAM_NUMBERS
