@@ -1,4 +1,4 @@
-"""Start, continue and check runs."""
+"""Start, resume, merge and verify runs."""
 
 from .declarations import read_declaration, reopen
 from .run import Run, resume, start

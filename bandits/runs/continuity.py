@@ -1,4 +1,4 @@
-"""Which cells of a run can go on with this version and this code, and why the others cannot."""
+"""Compatibility checks for resuming a run: find the cells that this version and this code still reproduce."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ __all__ = ["Continued", "changed", "continued", "lacking"]
 
 
 class Continued(NamedTuple):
-    """A run as this version goes on with it.
+    """The cells of a stored run, split into those that can be resumed and those that have changed.
 
     Attributes:
         cells: Cells that this version declares as they were recorded.
@@ -44,17 +44,19 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
         RunFolderError: They differ, and cells.parquet, which would say in what, is lost. Or nothing can be played.
     """
     if not plan.cells and plan.left_out:
-        raise RunFolderError(f"{folder.place} cannot go on: {plan.left_out[0].reason}")
+        raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
     now = {cell.key for cell in plan.cells}
     try:
         recorded = folder.cells()
     except RunFolderError as error:
         if folder.logged_cells() - now:
-            raise RunFolderError(f"{error}, but only {begun_by(facts)}, which began the run, can do that") from error
+            raise RunFolderError(f"{error}, but only with {begun_by(facts)}, which started the run") from error
         return Continued(plan.cells, {}, plan.table, described=False)
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    by_default = f"it has changed since {begun_by(facts)}, which began the run: resume it with that, or start a new run"
+    by_default = (
+        f"it has changed since {begun_by(facts)}, which started the run: resume with that version, or start a new run"
+    )
     others = {}
     for key, row in rows.items():
         if key not in now and row.get("kind") != "training":
@@ -85,10 +87,10 @@ def changed(
         if all(_plays_alike(folder, job, parts[key][-1:], apart, beside=1) for key, job in samples.items()):
             return {}
     if begun:
-        progress.say("playing some finished replications again, to see whether the code is still the same")
+        progress.say("replaying some finished replications to check that the code gives the same results")
     remedy = f"resume it with {begun_by(facts)}, or " if facts["versions"].get("bandits") != __version__ else ""
     why = (
-        "it no longer plays as in its finished replications, for its code, or a file that it reads, has changed since "
+        "it does not reproduce its finished replications, because its code, or a file that it reads, has changed since "
         f"{folder.place} was written: {remedy}start a new run"
     )
     return {job.key: (job.label, why) for job in begun if not _plays_alike(folder, job, parts[job.key], apart)}

@@ -1,4 +1,4 @@
-"""What a run will cost, before it is started: time, from a short play of its cells, and room on the disk."""
+"""Dry run: estimate the time and disk space of a run by simulating a few rounds of its cells."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ ROW_BYTES = 5  # of a log of regret and reward, as it is on the disk
 
 @dataclass(frozen=True)
 class Costs:
-    """What a run will cost.
+    """Estimated time and disk space of a run.
 
     Attributes:
         cells: Number of cells.
@@ -66,14 +66,14 @@ def predict(
     progress: Progress | None = None,
     batch: int | None = None,
 ) -> Costs:
-    """Say what `start` would cost with the same arguments. Nothing is written.
+    """Estimate the cost of calling `start` with the same arguments. Nothing is written.
 
     Of a neural experiment, real batches are run. Models that these need are trained and stay in the cache, so their
     training is not part of the costs.
 
     Raises:
         UsageError: The experiment or a setting is invalid.
-        PlayError: What is measured breaks.
+        PlayError: An agent, environment or trial fails while it is profiled.
     """
     from .trial_costs import measure_trials  # every run imports this file, and few need the neural part
 

@@ -1,4 +1,4 @@
-"""What a run folder declares, read back as an experiment of its kind."""
+"""Plan an experiment, and read the declaration of an experiment back from a run folder."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
         _add_defaults(facts["experiment"], folder)
         experiment = read_declaration(facts["experiment"])
     except (KeyError, TypeError, AttributeError) as error:
-        raise RunFolderError(f"{place}/run.json declares no experiment: {in_one_line(error)}") from error
+        raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
         latest = (facts.get("resumed") or [{}])[-1].get("version") or facts["versions"].get("bandits")
         if latest == __version__:
@@ -119,8 +119,8 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
         ) from error
     if facts.get("streams") != (current := experiment.stream_version):
         raise RunFolderError(
-            f"{place} was drawn with random streams of version {facts.get('streams')}, and bandits {__version__} has "
-            f"version {current}: go on with {begun_by(facts)}"
+            f"{place} was written with random streams of version {facts.get('streams')}, and bandits {__version__} has "
+            f"version {current}: use {begun_by(facts)}"
         )
     return folder, facts, experiment
 

@@ -1,4 +1,4 @@
-"""Agents on environments, played in this process: for a notebook, or a question that takes seconds."""
+"""In-process simulation with an in-memory log, for notebooks and short experiments."""
 
 from __future__ import annotations
 
@@ -31,24 +31,36 @@ def simulate(
     extras: str | Iterable[str] = (),
     shuffle_arms: bool = False,
 ) -> Log:
-    """Play every agent on every environment in this process and return the log, as `load` does for a run.
+    """Simulate every agent on every environment in this process, and return the log.
 
-    If this takes longer than half a second, a notebook or terminal shows a progress bar. If an agent cannot play an
-    environment, a warning says so, and the pair is left out.
+    All agents face the same random draws of an environment (common random numbers), so comparisons are paired. If an
+    agent does not support an environment, the pair is left out with a warning. After half a second, a notebook or
+    terminal shows a progress bar. To use several cores and write a run folder, declare an `Experiment`.
 
     Args:
         environment: An environment, such as ``environment("bernoulli", means=[0.9, 0.8])``, or a list of them.
         agent: An agent, such as ``agent("ucb1", c=2.0)``, or a list of them.
-        horizon: Number of rounds T; always needed.
+        horizon: Number of rounds T. Required.
         replications: Number of independent replications R.
         seed: Seed of all randomness.
         checkpoints: Number of rounds to record (log-spaced), or a list of rounds.
-        extras: "pulls" records how often each arm was played; "learners" writes one row per learner of a population.
+        extras: "pulls" records how often each arm was played; "learners" writes one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
+
+    Returns:
+        A `Log` in memory, with the same methods as the log that `load` reads from a run folder.
 
     Raises:
         UsageError: A name, parameter or size is wrong.
         PlayError: An agent or environment failed while playing.
+
+    Example:
+        >>> from bandits import agent, environment, simulate
+        >>> arms = environment("bernoulli", means=[0.9, 0.5])
+        >>> log = simulate(arms, [agent("ucb1"), agent("uniform")], horizon=1000, replications=20)
+        >>> final = log.to_pandas(at=1000)  # one row per agent and replication
+        >>> final.groupby("agent", observed=True)["regret"].mean().idxmin()
+        'ucb1'
     """
     if isinstance(environment, Experiment):
         raise BadParameter(
@@ -56,7 +68,7 @@ def simulate(
             "bandits.runs.start(experiment)"
         )
     if horizon is None:
-        raise BadParameter("say how many rounds to play, such as horizon=10_000")
+        raise BadParameter("horizon is required, for example horizon=10_000")
     experiment = Experiment(
         name="simulate",
         environments=environment,  # type: ignore[arg-type]  # one alone is a list of one
@@ -76,7 +88,7 @@ def play_here(experiment: Experiment) -> Log:
     cells, left_out = experiment.plan()
     if (rows := sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)) > MOST_ROWS:
         raise BadParameter(
-            f"a log of {rows:,} rows is too large for the memory: record fewer rounds, such as checkpoints=20, or "
+            f"a log of {rows:,} rows is too large to keep in memory: record fewer rounds, such as checkpoints=20, or "
             "write it to a folder with bandits.runs.start(Experiment(...))"
         )
     for line in left_out_lines(left_out):

@@ -1,4 +1,4 @@
-"""One run out of runs that were played apart: on other machines, or by the jobs of an array.
+"""Merge runs from several machines, or from the jobs of an array, into one run folder.
 
 Runs of one seed join without a change: a replication is a function of the seed and its number. Runs of several seeds
 are pooled as when they are read together (`bandits.analysis.results.several_runs`), in cells with keys of their own. No
@@ -29,7 +29,7 @@ _BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", 
 
 
 class Merged(NamedTuple):
-    """What `merge` returns.
+    """The result of `merge`.
 
     Attributes:
         place: The new run folder.
@@ -85,18 +85,18 @@ def merge(places: Sequence[str | Path], out: str | Path) -> Merged:
 def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
     """Refuse runs that do not belong together."""
     if not runs:
-        raise RunFolderError("name the run folders to merge, such as results/part-*")
+        raise RunFolderError("no run folders were given: name those to merge, for example results/part-*")
     model = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
     expected = _settings(runs[model])
     for folder, facts in runs.items():
         if facts["experiment"].get("kind") == "neural":
-            raise RunFolderError(f"{folder.place} is a neural run: only runs of agents can be merged")
+            raise RunFolderError(f"{folder.place} is a neural run: only bandit simulations can be merged")
         if "sequential" in facts:
             raise RunFolderError(
-                "runs that --until-separated stopped cannot be merged: each had its own reason to stop"
+                "runs stopped by --until-separated cannot be merged: the stopping time of each depends on its own data"
             )
         if isinstance(facts["experiment"]["seed"], str):
-            raise RunFolderError(f"{folder.place} pools several seeds already: merge the runs that it was made of")
+            raise RunFolderError(f"{folder.place} pools several seeds already: merge the original runs instead")
         settings = _settings(facts)
         if differing := [name for name in expected | settings if settings.get(name) != expected.get(name)]:
             raise RunFolderError(
@@ -107,7 +107,7 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
         if not (same_version and plugin_hashes(facts) <= plugin_hashes(runs[model])):
             raise RunFolderError(
                 f"{folder.place} and {model.place} were played by different code: a plug-in has changed between them, "
-                "or bandits has another version. Play one of them again, with the plug-ins of the other"
+                "or bandits has another version. Repeat one of the runs with the plug-ins of the other"
             )
 
 
@@ -125,19 +125,19 @@ def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes:
         if lacking := [seed for seed in sizes if seed not in seeds]:
             raise RunFolderError(f"{label} was not played with seed {lacking[0]}: every seed needs every cell")
         if label in labels:
-            raise RunFolderError(f"two different cells are called '{label}': give agents or environments own titles")
+            raise RunFolderError(f"two different cells are called '{label}': give them distinct titles")
         labels.add(label)
         for source in cell.pooled:
             parts = {part: folder for folder in folders for part in folder.parts(source.cell)}
             if missing_ranges(sizes[source.seed], list(parts)):
                 raise RunFolderError(
                     f"replications of seed {source.seed} are missing, and a run of several seeds cannot be resumed: "
-                    "'bandits resume' the runs of that seed first"
+                    "complete the runs of that seed with 'bandits resume' first"
                 )
             if cell.regret_unknown and "halves" in parts[min(parts)].read_part(min(parts)).column_names:
                 raise RunFolderError(
-                    f"seeds of {cell.environment} cannot be pooled, for each scores its replays on other halves of "
-                    "the log: 'bandits show A B' reads the runs side by side"
+                    f"seeds of {cell.environment} cannot be pooled, because each seed scores its replays on a "
+                    "different split of the log: 'bandits show A B' reads the runs side by side"
                 )
 
 

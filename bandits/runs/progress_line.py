@@ -1,4 +1,4 @@
-"""How far a simulation in this process is: a bar in a notebook or on a terminal, and nothing elsewhere."""
+"""Progress bar of an in-process simulation, shown only in a notebook or on a terminal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What run.json says of the code that plays: which it is, where it is from, and whose.
+"""Provenance of a run, as recorded in run.json: code hashes, versions, plug-ins, commit and machine.
 
 The state of the code is a hash of the sources of the package and of plug-ins, and of the versions of libraries. Where a
 run goes on with the one state that has played it so far, its numbers belong together; else finished replications are

@@ -1,4 +1,4 @@
-"""A run from declaration to folder: start it, continue it.
+"""Start an experiment in a new run folder, or resume an existing run.
 
 Both leave a run folder whose status is "complete", "part" (of an array), "failed" (some cells), or "interrupted".
 """
@@ -36,7 +36,7 @@ __all__ = ["Run", "extend", "resume", "start"]
 
 @dataclass(frozen=True)
 class Run:
-    """What `start` and `resume` return.
+    """The result of `start` and `resume`.
 
     Attributes:
         place: Run folder.
@@ -137,7 +137,7 @@ def resume(
     if replications is not None:
         if replications < experiment.replications:
             raise RunFolderError(
-                f"{place} has {experiment.replications} replications: a run can be continued, not shortened"
+                f"{place} has {experiment.replications} replications: a run can be extended, not shortened"
             )
         experiment = experiment.replace(replications=replications)
     if moved or replications is not None:
@@ -208,7 +208,7 @@ class _Writer:
             apart.end()
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
             if stuck and not any(map(self._lacks, cells)):
-                raise RunFolderError(f"{folder.place} cannot go on: {stuck[0]}")
+                raise RunFolderError(f"{folder.place} cannot be resumed: {stuck[0]}")
             if not stuck and all(map(self._lacks, cells)):  # each was looked at: they are what the code of today plays
                 facts["code"] = []
             facts["code"] = code_states(facts)
@@ -276,7 +276,7 @@ class _Writer:
         for cell in cells:
             if cell.key not in undone and self._lacks(cell):
                 raise StoreError(
-                    f"finished replications of {cell.label} were removed while the run went on: 'bandits resume "
+                    f"finished replications of {cell.label} were removed during the run: 'bandits resume "
                     f"{self.folder.place}' plays them again"
                 )
 

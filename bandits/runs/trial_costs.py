@@ -1,4 +1,4 @@
-"""What the jobs of a neural experiment cost, from real batches: a trial does not say how far it has come in one."""
+"""Dry run of a neural experiment: time whole batches, because a trial reports no progress within a batch."""
 
 from __future__ import annotations
 

@@ -1,9 +1,10 @@
-"""Run until the agents are separated: compare after R, 2R, 4R, ... replications, and stop when every pair is settled.
+"""Sequential stopping: add replications until the agents are significantly different ("separated").
 
-The family is every pair of agents on every environment of the run: the chance of any wrong claim about the whole run is
-at most alpha. `bandits.analysis.statistics.sequential` has the test and its proof; run.json records the looks, so the
-verdicts can be read off the log again and a run that was stopped goes on with its next look. Replications are those
-that a run of fixed size would have had, to the bit.
+Agents are compared after R, 2R, 4R, ... replications (the looks), until every pair is settled. The family-wise error
+rate, over every pair of agents on every environment of the run, is at most alpha.
+`bandits.analysis.statistics.sequential` has the test and its proof. run.json records the looks, so the verdicts can be
+recomputed from the log, and a stopped run resumes with its next look. Replications are bit-identical to those of a run
+of fixed size.
 """
 
 from __future__ import annotations
@@ -39,14 +40,14 @@ GROWTH = 64  # by default a run stops at 64 times its first look, whatever is se
 
 @dataclass(frozen=True)
 class StoppingRule:
-    """What was decided before the first look.
+    """Parameters of the sequential test, fixed before the first look.
 
     Attributes:
         first: Replications at the first look, at least `LEAST_REPLICATIONS`.
         most: No look beyond this many; may be raised later.
         alpha: Bound on the probability of any wrong claim, over all pairs, environments and looks.
         margin: Smaller differences of means count as equal; 0 to continue until pairs differ.
-        column: What is compared, at the horizon: "regret", or "samples" where all agents look for the best arm.
+        column: What is compared, at the horizon: "regret", or "samples" in best-arm identification.
     """
 
     first: int
@@ -114,17 +115,19 @@ def continue_until_separated(
     """
     _, facts, experiment = reopen(place)
     if not isinstance(experiment, Experiment):
-        raise RunFolderError(f"{place} is a neural run, which has no rule for when to stop: use 'bandits resume'")
+        raise RunFolderError(f"{place} is a neural run, which has no sequential stopping rule: use 'bandits resume'")
     if "part" in facts:
-        raise RunFolderError(f"{place} is one part of a run, and cannot know when to stop: 'bandits merge' the parts")
+        raise RunFolderError(
+            f"{place} is one part of a run, but the stopping rule needs all: use 'bandits merge' first"
+        )
     begun = time.monotonic()
     if known := facts.get("sequential"):
         rule = StoppingRule(**{name: known[name] for name in ("first", "most", "alpha", "margin", "column")})
         for name, asked in (("alpha", alpha), ("margin", margin)):
             if asked is not None and asked != getattr(rule, name):
                 raise RunFolderError(
-                    f"{place} was started with --{name} {getattr(rule, name):g}: to change it after a look would "
-                    "void the bound on its error"
+                    f"{place} was started with --{name} {getattr(rule, name):g}: changing it after a look would "
+                    "invalidate the error guarantee. Leave the option out, or start a new run"
                 )
         rule = rule if most is None else replace(rule, most=most)
     else:
@@ -182,10 +185,10 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     for spec in environments:
         if Traits.of(lookup("environment", spec.name).target).regret_unknown:
             raise BadParameter(
-                f"--until-separated compares regret, and nobody knows it on {spec.label}: run it without"
+                f"--until-separated compares regret, which is unknown on {spec.label}: leave out the option"
             )
     if max(Counter(spec.full_label for spec in environments).values()) < 2:
-        raise BadParameter("--until-separated compares agents: no environment of this experiment has two of them")
+        raise BadParameter("--until-separated compares agents, but no environment has two of them: add an agent")
     return replace(rule, column="samples" if all(spec.gives_answers for spec in experiment.agents) else "regret")
 
 

@@ -1,4 +1,4 @@
-"""Play finished replications again, and compare every bit with the log."""
+"""Verify a run: replay finished replications and compare them with the log, bit for bit."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ __all__ = ["Finding", "verify"]
 
 @dataclass(frozen=True)
 class Finding:
-    """What `verify` found for a cell.
+    """The result of `verify` for one cell.
 
     Attributes:
         cell, label: Key and label of the cell.
@@ -76,7 +76,7 @@ def verify(
     findings = []
     settings = settings or Settings()
     other_version = facts["versions"].get("bandits") != __version__
-    hint = f"{begun_by(facts)} began the run: what plays there may have changed since then" if other_version else ""
+    hint = f"{begun_by(facts)} started the run: the code may have changed since then" if other_version else ""
     with IsolatedCall(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)

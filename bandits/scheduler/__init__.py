@@ -1,4 +1,4 @@
-"""Runs jobs on this process, a pool, Ray or GPUs; it knows nothing of bandits or networks."""
+"""Run jobs in this process, a process pool, on Ray or on GPUs. The scheduler knows nothing of bandits or networks."""
 
 from .settings import Settings
 

@@ -1,4 +1,4 @@
-"""Where tasks run: in this process, in a pool of processes on this machine, or on Ray.
+"""Execution backends: this process, a local process pool, or Ray.
 
 Each backend asks for tasks, keeps a bounded number in flight, and yields their results in any order. A result is
 encoded log rows or a failure in words; no exception object crosses a process border.
@@ -74,7 +74,7 @@ def run_tasks(
             with closing(results):
                 yield from ((name, result) for result in results)
         except NoRayHere as error:
-            say(f"{error}: a pool of processes takes its place")
+            say(f"{error}: using a process pool instead")
             settings = replace(settings, backend="pool")
 
 

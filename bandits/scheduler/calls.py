@@ -1,4 +1,4 @@
-"""A function that a worker calls: what goes there, and what comes back."""
+"""Function calls in a worker process: the request and its reply."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["Call", "Returned", "collected_warnings"]
 
 
 class Returned(NamedTuple):
-    """What a call gave: a value or an error, and warnings."""
+    """The reply to a `Call`: a value or an error, and warnings."""
 
     value: Any
     error: BaseException | None
@@ -25,7 +25,7 @@ class Returned(NamedTuple):
 
 @dataclass(frozen=True)
 class Call:
-    """A function and its arguments for a worker, with what it does in words, and the seconds that it may take."""
+    """A function call for a worker, with a description for messages and a time limit in seconds."""
 
     what: str
     function: Callable[..., Any]

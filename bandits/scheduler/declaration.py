@@ -1,6 +1,6 @@
-"""An experiment, as far as running it needs to know: it consists of cells, and gives a job for each.
+"""The interface of an experiment for the scheduler: a list of cells, and a job for each.
 
-Everything that handles runs goes through `Declaration`, and asks no further whether agents play or networks do.
+Everything that handles runs goes through `Declaration`, for bandit and neural experiments alike.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The GPUs of this machine, and how processes share them. Torch is asked, and imported only where it is installed."""
+"""GPU discovery, and sharing of GPUs between processes. Torch is imported only if it is installed."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Calls that run code from outside the package, which may end or hang its process: they run in a worker.
+"""Call user code in a subprocess, so that a crash or hang does not take down the driver.
 
-Agents are constructed to see whether they can play, and finished replications are played again, before any task is
-cut. Where all code comes with the package, functions are called here.
+This covers the work before the first task: constructing agents to check them, and replaying finished replications. If
+all code comes with the package, functions are called in this process.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ from .worker import Worker, WorkerEnded
 
 __all__ = ["IsolatedCall"]
 
-PATIENCE_S = 60.0  # after which the user reads what takes so long
+PATIENCE_S = 60.0  # after which a message names the slow call
 
 
 class IsolatedCall:
-    """Calls functions in a process that it keeps until the end of a ``with`` statement.
+    """Context manager that calls functions in one worker process, which lives until the ``with`` block ends.
 
     Args:
         limit: Seconds that a call may take; None for no limit.
-        progress: Where to say that a call takes long.
-        code: What the process must know beyond the package.
+        progress: Receives a message when a call is slow.
+        code: User code that the worker must load.
     """
 
     def __init__(
@@ -52,12 +52,12 @@ class IsolatedCall:
         """Call a function and return its value, or raise its error.
 
         Args:
-            what: What it does, for messages.
+            what: Description of the call, for messages.
             function: A function of a module, or a method of an object that can be pickled.
-            arguments: What it gets.
+            arguments: Positional arguments of the function.
 
         Raises:
-            PlayError: It ended its process, or took too long.
+            PlayError: The worker died or exceeded the time limit.
         """
         if not self._code or not self._code.travels:
             return function(*arguments)

@@ -1,4 +1,4 @@
-"""Jobs: all that the scheduler knows of the work."""
+"""Jobs: the interface between the scheduler and the work that it runs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["AnyCell", "Estimate", "Job", "Output", "Replayed"]
 
 
 class Job(ABC):
-    """All that the scheduler knows of the work: a simulated cell, a trial, or the training of a model.
+    """The work of one cell: a simulation, a trial, or the training of a model.
 
     Attributes:
         cell: What to do. The job has its key, label and number of replications.
@@ -94,7 +94,7 @@ class Job(ABC):
 
 @dataclass(frozen=True)
 class Output:
-    """What a job returns that has more to give than log rows.
+    """The result of a job that returns tensors or metadata in addition to log rows.
 
     Attributes:
         rows: Log rows, sorted.
@@ -138,7 +138,7 @@ class Estimate:
 
 @dataclass(frozen=True)
 class Replayed:
-    """What came out of a replication that was run again.
+    """The result of comparing a replayed replication with its log.
 
     Attributes:
         same: Whether the rows are the same.
@@ -152,7 +152,7 @@ class Replayed:
 
 
 class AnyCell(Protocol):
-    """The unit of comparison, and of the log."""
+    """A cell of any kind of experiment: the unit of comparison and of logging."""
 
     @property
     def key(self) -> str:

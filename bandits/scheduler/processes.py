@@ -1,4 +1,4 @@
-"""Processes of our own on this machine: they inherit nothing of this one but its environment, and start fast."""
+"""Start local worker processes quickly. They inherit only the environment variables of this process."""
 
 from __future__ import annotations
 

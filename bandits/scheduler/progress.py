@@ -1,4 +1,4 @@
-"""What a user sees on stderr while a run goes on: a bar per cell on a terminal, plain lines elsewhere."""
+"""Progress display of a run on stderr: a bar per cell on a terminal, plain lines elsewhere."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class Progress(Protocol):
 
 
 class SilentProgress:
-    """Says nothing."""
+    """A progress display that prints nothing."""
 
     def add(self, *event: Any) -> None:
         """Say nothing."""

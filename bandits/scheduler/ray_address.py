@@ -1,4 +1,7 @@
-"""Whether Ray is installed, and a cluster listens at an address and accepts us: Ray would try for minutes."""
+"""Fail-fast checks that Ray is installed and that a cluster is reachable and accepts our token.
+
+Ray itself would retry for minutes.
+"""
 
 from __future__ import annotations
 
@@ -85,7 +88,7 @@ def use_token(address: str) -> None:
     import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
     if not ({"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH"} & set(os.environ) or _TOKEN.is_file()) or _refuses(address):
         raise UsageError(
-            f"the Ray cluster at {address} asks for its token: copy ~/.ray/auth_token from its head, "
+            f"the Ray cluster at {address} requires a token: copy ~/.ray/auth_token from its head node, "
             "or set RAY_AUTH_TOKEN"
         )
 

@@ -1,4 +1,4 @@
-"""Tasks on Ray: on this machine, or on a cluster whose nodes have bandits installed.
+"""Ray backend: run tasks on a local Ray instance, or on a cluster whose nodes have bandits installed.
 
 A process of its own, the relay, connects to Ray, for Ray ends the process that uses it when it loses its server. Tasks
 and results go through a pipe. Log rows travel beside their result, not pickled inside it: a node gets its next task
@@ -49,7 +49,7 @@ _LOCAL_ENVIRONMENT = {
     "RAY_gcs_rpc_server_reconnect_timeout_s": "5",  # nobody will start its server again
     "RAY_worker_niceness": "0",  # by default its workers give way to all others, with 15
 }
-_DEAD = "Ray has died, and with it what was running"
+_DEAD = "Ray has died, and its running tasks are lost"
 _PULSE_S, _PATIENCE_S = 5.0, 30.0  # how often to look whether a silent cluster is there, and how long it may be away
 
 
@@ -107,7 +107,7 @@ class RayBackend:
         except BackendLost as error:
             process.kill()  # it would try for long to say goodbye
             if address is None and not capacity:
-                raise NoRayHere("Ray ended while it started") from error
+                raise NoRayHere("Ray exited during start-up") from error
             raise
         finally:
             connection.close()
@@ -219,7 +219,7 @@ def execute_on_node(task: Task, code: UserCode, version: str) -> tuple[Result | 
     """
     if version != __version__:
         here = f"{socket.gethostname()} has bandits {__version__}"
-        return BackendLost(f"{here}, the machine that started the run {version}: install the same on both"), None
+        return BackendLost(f"{here}, but the driver has {version}: install the same version on both"), None
     result: Result = execute_in_time(task, code)
     return (result, None) if result.data is None else (replace(result, data=b""), PickleBuffer(result.data))
 
@@ -266,7 +266,7 @@ def _too_few_gpus(task: Task, may_grow: bool) -> str:
     """
     asks = f"{task.job.label} asks for {task.job.gpus:g} GPU(s), and Ray has fewer"
     if not may_grow:
-        raise UsageError(f"{asks}: --device cpu")
+        raise UsageError(f"{asks}: use --device cpu")
     return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
 
 

@@ -1,4 +1,4 @@
-"""A replication run again, compared with its log."""
+"""Compare the rows of a replayed replication with its log."""
 
 from __future__ import annotations
 

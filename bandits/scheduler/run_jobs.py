@@ -1,4 +1,4 @@
-"""From jobs to finished log parts: what is missing, what was done, and what went wrong.
+"""Run the missing replications of jobs, write their log parts, and collect failures.
 
 Code that does not come with the package runs in worker processes, whatever the backend: what it does to its process
 costs its own cell only.
@@ -45,7 +45,7 @@ class Failure:
 
 @dataclass
 class Outcome:
-    """What a call of `run_jobs` did.
+    """The result of `run_jobs`.
 
     Attributes:
         failures: Tasks that failed.

@@ -1,4 +1,4 @@
-"""Where to run: backend, workers, devices, and how long a task may take."""
+"""Execution settings: backend, workers, devices and task timeout."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ BackendName = Literal["auto", "serial", "pool", "ray"]
 
 @dataclass(frozen=True)
 class Settings:
-    """Where and how to run tasks.
+    """Execution settings of a run: backend, workers, devices and task timeout.
 
     Attributes:
         backend: "serial" runs one task after another, "pool" uses several processes, "ray" a Ray cluster. "auto" uses
@@ -54,13 +54,13 @@ class Settings:
         if self.device not in ("auto", "cpu", "cuda"):
             raise UsageError(f"device must be auto, cpu or cuda, got '{self.device}'")
         if self.gpus_per_job is not None and not is_share(self.gpus_per_job):
-            raise UsageError(f"--gpus-per-job is a share of a GPU, or a whole number, got {self.gpus_per_job:g}")
+            raise UsageError(f"--gpus-per-job must be a share of a GPU or a whole number, got {self.gpus_per_job:g}")
         if self.task_timeout is not None and not 0 < self.task_timeout < 1e9:
-            raise UsageError(f"--task-timeout is a number of seconds above 0, got {self.task_timeout:g}")
+            raise UsageError(f"--task-timeout must be a number of seconds above 0, got {self.task_timeout:g}")
         if self.ray_address is not None and self.backend not in ("auto", "ray"):
-            raise UsageError(f"--ray-address goes with the ray backend, not with {self.backend}")
+            raise UsageError(f"--ray-address needs the ray backend, got {self.backend}: leave out one of the two")
         if self.part is not None and not 1 <= self.part[0] <= self.part[1]:
-            raise UsageError(f"--part is the number of a part and how many there are, such as 3/10, got {self.part}")
+            raise UsageError(f"--part must be k/n with 1 <= k <= n, such as 3/10, got {self.part}")
         if self.ray_address is not None:
             check_address(self.ray_address)
 

@@ -1,9 +1,9 @@
 """Task queue of a run: profile each job, split it into tasks, and retry tasks whose worker died.
 
-Measuring is a task like any other. So it runs where playing does: on all workers at once, while jobs that are ready
-already play, and outside of the process that writes the log. What cannot be cut is not measured, unless to find out
-whether more workers pay. A job waits for those that it requires, and these come before all others. How work is cut,
-where it runs and in what order never changes a result.
+Profiling is itself a task, so it runs where simulation does: on all workers in parallel, alongside jobs that are ready,
+and outside the process that writes the log. A job that cannot be split is profiled only to decide whether more workers
+are worthwhile. A job waits for its dependencies, which are scheduled first. Results never depend on how work is split,
+where it runs, or in which order.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ Ranges = list[tuple[int, int]]  # of replications, as (first, count)
 
 @dataclass
 class _Backlog:
-    """What is left of a job.
+    """The remaining work of a job.
 
     Attributes:
-        job: Whose replications these are.
+        job: The job.
         ranges: Replications that were not handed out yet.
-        estimate: What they cost; None until that was measured.
+        estimate: Their predicted cost; None until the job is profiled.
         running: How many of its tasks were handed out and are not done.
         proven: Whether a task of it has come back.
     """
@@ -53,15 +53,15 @@ class _Backlog:
 
 
 class TaskQueue:
-    """The work of a run, handed out task by task.
+    """Queue that splits the jobs of a run into tasks and hands them to workers.
 
     Args:
         missing: Jobs, each with the ranges of replications that it lacks.
-        time_limit: Seconds that a task may take; None for limits that no honest task reaches.
+        time_limit: Seconds that a task may take; None for an hour, or 100 times the prediction if that is more.
 
     Attributes:
-        running: Tasks that were handed out, and since when.
-        waiting: Keys of the jobs that were given up, because one that they require failed.
+        running: Tasks that were handed out, each with its start time.
+        waiting: Keys of the jobs that were skipped because a dependency failed.
     """
 
     def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Tasks, and how one is run: whatever it raises becomes a failure in words, which any process can read."""
+"""Tasks and their execution. Exceptions become text, so that any process can read a failure."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class Task:
 
 @dataclass(frozen=True)
 class Result:
-    """What became of a task.
+    """The result of a task: log rows, a cost estimate, or a failure.
 
     Attributes:
         task: What was asked for.

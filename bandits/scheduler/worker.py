@@ -1,4 +1,4 @@
-"""A process that does one piece of work at a time, and may die of it: the driver's end, and the process's own.
+"""Worker processes with crash reports and time limits: the driver's handle and the worker's loop.
 
 No library does this for us. In loky one death fails every task, and none has a time limit. Pebble's limit counts
 compiling, it cannot name the line that hung or crashed, and it lets nobody choose the worker, and so the GPU or model.
@@ -35,7 +35,7 @@ Work = Task | Call  # each says `what` it is, may have a time `limit`, and retur
 
 
 class Worker:
-    """The driver's end of a worker process.
+    """The driver's handle on a worker process.
 
     Args:
         code: What it must know beyond the package.
@@ -88,7 +88,7 @@ class Worker:
 
 
 class IdleWorkers:
-    """Workers that stay for the next run, with all that they have loaded, until the end of a ``with`` statement."""
+    """Context manager that keeps idle workers, and all that they have loaded, for the next run."""
 
     def __init__(self) -> None:
         self._workers: list[Worker] = []
@@ -117,7 +117,7 @@ class IdleWorkers:
 
 
 class WorkerEnded(Exception):
-    """A process ended at work. The message says how, with the line and the remedy where they are known.
+    """A worker died or timed out. The message gives the cause, and the line and remedy if they are known.
 
     Args:
         work: What it was doing.
@@ -137,10 +137,10 @@ class WorkerEnded(Exception):
         elif fatal := re.match(r"Fatal Python error: (.+)", self.traceback):
             how = fatal[1].lower() + _user_line(dump)
         elif status is not None and status < 0:
-            memory = ", perhaps for want of memory: fewer --workers or a smaller --batch may help"
+            memory = ", possibly out of memory: fewer --workers or a smaller --batch may help"
             how = f"killed by {signal.Signals(-status).name}{memory if status == -signal.SIGKILL else ''}"
         elif status == 1 and not dump.startswith(_READY):
-            how = "it ran the lines that start a run, too: put them under 'if __name__ == \"__main__\":'"
+            how = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
         else:
             how = f"exit status {status}, by os._exit or from a compiled library"
         super().__init__(how)

@@ -47,7 +47,7 @@ by_name = importlib.import_module("by_name")
 choice = types.SimpleNamespace(choose=lambda t: by_name.choose(t) + ARM)
 """
 BEST, WORST = "def choose(t): return 0\n", "def choose(t): return 1\n"
-REPLAYS = "finished replications again"
+REPLAYS = "replaying some finished replications"
 
 
 @pytest.fixture
@@ -114,7 +114,7 @@ def test_an_edited_module_of_a_plug_in_stops_the_cells_that_play_otherwise(bandi
     study.with_name(module).write_text(WORST)
     reply = bandits("resume", "run", "--replications", 8, "--backend", "serial")
     assert reply.code == 1
-    assert re.search(r"4-7: .*no longer plays", reply.err)
+    assert re.search(r"4-7: .*does not reproduce", reply.err)
     rows = bandits("show", "run", "--json").json
     assert {row["agent"]: row["replications"] for row in rows} == {"mine": 8, "other": 8} | {changed: 4}
     assert f"{module} has changed" in reply.err
@@ -130,7 +130,7 @@ def test_what_a_plug_in_reads_without_an_import_statement_counts_too(bandits, pl
     (tmp_path / "arm.txt").write_text("1")
     reply = bandits("resume", "run", "--replications", 8, "--backend", "serial")
     assert reply.code == 1
-    assert "no longer plays" in reply.err
+    assert "does not reproduce" in reply.err
 
 
 def test_other_code_that_plays_the_same_goes_on(bandits, study):
@@ -149,7 +149,7 @@ def test_a_cell_of_earlier_code_is_not_continued_by_that_of_a_later_call(bandits
     assert bandits("resume", "run", "--quiet", "--backend", "serial").code == 0
     reply = bandits("resume", "run", "--replications", 8, "--quiet", "--backend", "serial")
     assert reply.code == 1
-    assert re.search(r"mine on .* 4-7: .*no longer plays", reply.err)
+    assert re.search(r"mine on .* 4-7: .*does not reproduce", reply.err)
 
 
 def test_two_edits_of_the_package_are_two_states(bandits, monkeypatch):

@@ -117,7 +117,7 @@ def test_a_terminal_shows_how_far_a_simulation_is_and_a_file_does_not(monkeypatc
     [
         ({"environment": Experiment(name="x", environments=COINS, agents=agent("ucb1"), horizon=9, replications=2)},
          "'x' is an experiment: run it with bandits.runs.start"),
-        ({"environment": COINS, "agent": agent("ucb1")}, "say how many rounds to play"),
+        ({"environment": COINS, "agent": agent("ucb1")}, "horizon is required"),
         ({"environment": None, "horizon": 9}, r"environments must be declared with environment\(...\), got None"),
         ({"environment": COINS, "agent": agent("ucb1"), "horizon": 9, "checkpoints": None}, "checkpoints must be a"),
     ],
