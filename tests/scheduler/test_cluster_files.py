@@ -1,4 +1,4 @@
-"""The files of docs/clusters.md, as far as they can be checked without the machines that they are for."""
+"""The files of docs/distributed.md, as far as they can be checked without the machines that they are for."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import yaml
 
 from bandits import load
 
-FILES = {block.file: block.text for block in snippets.blocks(snippets.ROOT / "docs/clusters.md")}
+FILES = {block.file: block.text for block in snippets.blocks(snippets.ROOT / "docs/distributed.md")}
 
 
 def test_ray_accepts_the_file_of_its_launcher():
