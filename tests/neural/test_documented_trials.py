@@ -48,8 +48,7 @@ def test_a_trial_that_trains_an_adapter(ran):
 def test_tensorboard_shows_what_a_trial_logs(ran, tmp_path, monkeypatch):
     events = pytest.importorskip("tensorboard.backend.event_processing.event_accumulator", reason="no tensorboard")
     monkeypatch.chdir(tmp_path)
-    page = snippets.ROOT / "docs/long-trials.md"
-    (listener,) = [block.text for block in snippets.blocks(page) if block.file == "to_tensorboard.py"]
+    (listener,) = [block.text for block in snippets.blocks(PAGE) if block.file == "to_tensorboard.py"]
     (tmp_path / "to_tensorboard.py").write_text(listener)
     load_plugin(tmp_path / "to_tensorboard.py")
     log = ran("my_trial.py", trial("my_trial"), replications=2)
@@ -66,7 +65,7 @@ def test_methods_of_deepinverse(ran):
     methods = ("deepinv_dps", "deepinv_diffpir", "dps")
     trials = [trial("restore_mnist", method=method, steps=3, training=0.001) for method in methods]
     trials += [trial("restore_mnist", method="dps", operator="deepinv_blur", steps=3, training=0.001)]
-    log = ran("deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/deepinv.md")
+    log = ran("deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/diffusion.md")
     calls = log.to_pandas("nfe_forward")
     assert (calls["value"] == 3).all()
     assert len(calls) == 8
