@@ -1,11 +1,11 @@
-"""Agents, one file per algorithm. Import from here, never from a file: ``from bandits.agents import ...``."""
+"""Agents, one module per algorithm. Import them from this package: ``from bandits.agents import ...``."""
 
 from __future__ import annotations
 
 import sys
 
 if __name__ != "bandits.agents":
-    raise ImportError("import bandits.agents: the bare name 'agents' is only a folder of the checkout")
+    raise ImportError("'agents' is a folder of the checkout, not a top-level package: import bandits.agents")
 
 from bandits.registry import export_folder
 

@@ -1,4 +1,4 @@
-"""Checks of an agent's parameters, and of what it needs to know of the horizon and the contexts.
+"""Validation of an agent's parameters, and of the horizon and contexts that it requires.
 
 A parameter that is None was left out, and passes. NaN never passes. ``why`` ends the message: what the parameter means,
 or what to do.
@@ -59,7 +59,9 @@ def known_context(problem: Problem) -> Context:
         UnsupportedProblem: The environment shows none.
     """
     if problem.context is None:
-        raise UnsupportedProblem("needs a context, and the environment shows none: play it on linear or classification")
+        raise UnsupportedProblem(
+            "needs a context, got none: use a contextual environment, such as linear or classification"
+        )
     return problem.context
 
 
@@ -72,9 +74,9 @@ def scalar_context(problem: Problem) -> tuple[float, float]:
     context = known_context(problem)
     if context.n_features != 1 or context.per_arm or context.feature_range is None:
         raise UnsupportedProblem(
-            "needs a context that is one number in a known interval, for all arms: play it on relaxation"
+            "needs a scalar context in a known interval, shared by all arms: use the environment relaxation"
         )
     low, high = context.feature_range
     if not low < high:
-        raise UnsupportedProblem(f"needs an interval of contexts with an inside, got [{low:g}, {high:g}]")
+        raise UnsupportedProblem(f"needs a context interval of positive length, got [{low:g}, {high:g}]")
     return low, high

@@ -1,4 +1,4 @@
-"""Base classes for families of agents: shared parameters are written once, and the largest score is played."""
+"""Base classes of agents: parameters shared within a family, and selection of the arm with the largest score."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ class ScorePolicy(Family):
     """Plays the arm with the largest score.
 
     Args:
-        tie: Among equally good arms play the "first", or a "random" one.
+        tie: Tie-breaking rule: play the "first" of equally good arms, or a "random" one.
     """
 
     def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
@@ -88,6 +88,6 @@ class ScorePolicy(Family):
         action = self.largest(t, scores)
         if np.isnan(self._best).any():
             raise FloatingPointError(
-                "a score is not a number: take out NaN and infinite features and rewards, and scale large ones"
+                "an arm's score is NaN: remove NaN and infinite features and rewards, and rescale large ones"
             )
         return action

@@ -1,1 +1,1 @@
-"""Agents for pools of items, each of which can be taken once."""
+"""Pool-based active learning: agents choose which items of a pool to label, each at most once."""

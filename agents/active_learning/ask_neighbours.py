@@ -1,4 +1,4 @@
-"""Look next to what was found: the simple rule that every cleverer search of a pool should beat.
+"""Nearest-neighbour search of a pool: a simple baseline that queries items near earlier finds.
 
 Of the items of a pool, such as the predictions of a classifier, some bring a reward, such as an error that is found.
 The agent takes the item with the largest
@@ -31,14 +31,14 @@ __all__ = ["AskNeighbours"]
 
 @register_agent("ask_neighbours", source="this project")
 class AskNeighbours(ScorePolicy):
-    """Takes what lies next to earlier finds, for rewards in [0, 1].
+    """Nearest-neighbour baseline for error discovery: queries near earlier finds; rewards in [0, 1].
 
     The positions of the arms are `Problem.arm_values`, or else their order.
 
     Args:
-        neighbours: How many of the nearest arms a reward counts for.
-        luck: How much chance counts. Below 1, one reward nearby is worth more than any luck.
-        against: How much an item that brought nothing counts against its neighbours.
+        neighbours: Number of nearest neighbours that a reward counts for.
+        luck: Weight of the random term. Below 1, one reward nearby outweighs it.
+        against: Penalty that an item without a reward gives its neighbours.
     """
 
     knows_neighbours = True

@@ -1,6 +1,6 @@
-"""GP-CDPP (Nguyen and Nguyen, 2023): items that are probably errors, and not alike.
+"""GP-CDPP (Nguyen and Nguyen, 2023): failure pattern discovery, by querying likely errors that are diverse.
 
-A Gaussian process says how likely each unchecked item is to be an error. Its kernel compares the numbers x of two
+A Gaussian process says how likely each unchecked item is to be an error. Its kernel compares the features x of two
 items, and how their groups, such as what a classifier takes them for, lie in the two main directions: means mu and
 covariances S.
 
@@ -43,13 +43,13 @@ SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 
 @register_agent("gp_cdpp", source="Nguyen and Nguyen (2023)")
 class GPCDPP:
-    """Searches a pool for errors that are probable, and differ from each other.
+    """GP-CDPP: error discovery with a Gaussian process and a determinantal point process for diversity.
 
-    The numbers of the items are `Problem.arm_values`, and their groups `Problem.arm_groups`. Ties go to a random item.
+    The features of the items are `Problem.arm_values`, and their groups `Problem.arm_groups`. Ties go to a random item.
 
     Args:
-        theta: How much it counts that items differ, from 0 to 1.
-        neighbours: How many items count as the nearest of each, when errors are linked.
+        theta: Weight of diversity, from 0 to 1.
+        neighbours: Number of nearest neighbours of each item, when errors are linked.
     """
 
     knows_neighbours = True

@@ -1,10 +1,10 @@
-"""Ask for the labels that a polynomial needs most, spread over the pool (Shimizu, Cheng, Musco and Weare, 2024).
+"""Leverage score sampling for active polynomial regression (Shimizu, Cheng, Musco and Weare, 2024).
 
-The model is a polynomial of the items' numbers. All items are drawn before the first label is known, with chances in
-proportion to their leverage: see `bandits.numerics.leverage`. The polynomial is fitted by least squares with the
-weights ``1 / chance``, so that no part of the pool counts more because it was asked more often.
+The model is a polynomial of the items' features. All items are drawn before the first label is known, with
+probabilities in proportion to their leverage: see `bandits.numerics.leverage`. The polynomial is fitted by least
+squares with the weights ``1 / probability``, so that no part of the pool counts more because it was asked more often.
 
-There must be more labels than the polynomial has terms, which are (n + degree)! / (n! degree!) for n numbers.
+There must be more labels than the polynomial has terms, which are (n + degree)! / (n! degree!) for n features.
 
 Difference from the source: it uses the labels that it has before the horizon, too, in a random order.
 
@@ -33,7 +33,7 @@ MOST_TERMS = 2000
 
 @register_agent("leverage_sampling", source="Shimizu et al. (2024)")
 class LeverageSampling:
-    """Fits a polynomial to labels that it draws by leverage, spread over the pool.
+    """Leverage score sampling: active polynomial regression, with samples spread over the pool.
 
     The number of labels is the horizon.
 
@@ -41,7 +41,7 @@ class LeverageSampling:
         degree: Total degree of the polynomial.
         draw: "spread" over the pool by duels; "independent", each item by itself; or "volume", sets with a large
             determinant. The last two are controls.
-        scores: Chances in proportion to the "leverage", or "equal" ones, as a control.
+        scores: Inclusion probabilities in proportion to the "leverage", or "equal" ones, as a control.
     """
 
     learns_from = ("label",)
@@ -60,7 +60,7 @@ class LeverageSampling:
     ) -> None:
         if problem.arm_values is None or problem.horizon is None:
             raise UnsupportedProblem(
-                "needs items with numbers, and a horizon, which is the number of labels: play it on labels"
+                "needs items with features, and a horizon (the number of labels): use the environment labels"
             )
         points = problem.arm_values.reshape(problem.n_arms, -1)
         if degree < 1 or comb(points.shape[1] + degree, degree) > MOST_TERMS:

@@ -1,1 +1,1 @@
-"""Agents that assume nothing about how rewards arise."""
+"""Adversarial bandits: agents that make no statistical assumption about the rewards."""

@@ -1,4 +1,4 @@
-"""What the agents for adversarial losses share: random play from a distribution over arms, and the losses' range.
+"""Base of adversarial agents: sampling from a distribution over arms, and importance-weighted loss estimates.
 
 They choose a distribution p over the arms from estimated cumulative losses, where ``loss = 1 - reward``, draw the arm
 from p, and estimate the loss of an arm by dividing what they saw by the probability of seeing it.

@@ -31,7 +31,7 @@ __all__ = ["EXP3"]
 
 @register_agent("exp3", source="Auer et al. (2002); Lattimore and Szepesvari (2020), Alg. 9")
 class EXP3(LossEstimator):
-    """Exponential weights on importance-weighted losses, for rewards in [0, 1].
+    """EXP3: exponential weights on importance-weighted losses; rewards in [0, 1].
 
     Args:
         eta: Learning rate. Default: ``sqrt(2 log(K) / (T K))`` [2].

@@ -28,7 +28,7 @@ __all__ = ["EXP3IX"]
 
 @register_agent("exp3_ix", source="Neu (2015), Alg. 1")
 class EXP3IX(LossEstimator):
-    """Exponential weights on losses divided by ``p + gamma``, for rewards in [0, 1].
+    """EXP3-IX: exponential weights with implicit exploration; rewards in [0, 1].
 
     Args:
         eta: Learning rate. Default: ``sqrt(2 log(K) / (K T))`` [1].

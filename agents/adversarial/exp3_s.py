@@ -56,7 +56,7 @@ def reweight(
 
 @register_agent("exp3_s", source="Auer et al. (2002), Section 8")
 class EXP3S(DrawnArm):
-    """Exponential weights for a best arm that changes, and rewards in [0, 1].
+    """EXP3.S: exponential weights for non-stationary bandits whose best arm switches; rewards in [0, 1].
 
     Args:
         changes: How often the best arm changes up to the horizon, at least 1. Only used in the formula for gamma.
@@ -78,11 +78,11 @@ class EXP3S(DrawnArm):
         gamma: float | None = None,
         alpha: float | None = None,
     ) -> None:
-        check_at_least("changes", changes, 1, "where the best arm stays play exp3")
+        check_at_least("changes", changes, 1, "if the best arm never changes, use exp3")
         check_within("gamma", gamma, "(0, 1]", "it is the share of uniform play")
         check_at_least("alpha", alpha, 0, "leave it out for 1 / T")
         if problem.horizon is None and (gamma is None or alpha is None):
-            raise UnsupportedProblem("needs the horizon for its formulas, got none: pass gamma= and alpha=")
+            raise UnsupportedProblem("needs the horizon for its default parameters, got none: pass gamma= and alpha=")
         need_unit_interval(problem)
         super().__init__(problem, streams)
         n_arms, horizon = problem.n_arms, problem.horizon or 1

@@ -89,10 +89,10 @@ def add_reduced(loss_sum: FloatArray, p: FloatArray, floor: float, action: IntAr
 
 @register_agent("tsallis_inf", source="Zimmert and Seldin (2021), Alg. 1 and 2")
 class TsallisINF(LossEstimator):
-    """Follow the leader, regularised by Tsallis entropy: best of both worlds, for rewards in [0, 1].
+    """Tsallis-INF: best-of-both-worlds follow-the-regularised-leader; rewards in [0, 1].
 
     Args:
-        estimator: "importance" weighting, or "reduced" variance.
+        estimator: Loss estimator: "importance" weighting, or "reduced" variance.
     """
 
     def __init__(

@@ -1,1 +1,1 @@
-"""Agents that find the best arm, say which it is, and stop."""
+"""Best-arm identification: pure exploration with fixed confidence or a fixed budget, ending in a recommendation."""

@@ -1,4 +1,4 @@
-"""Shared by agents that look for the best arm: statistics of each arm, and an answer that is given once."""
+"""Base of best-arm identification agents: statistics of each arm, stopping rules, and the recommendation."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def decide(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer
 
 
 class Identifier(Family):
-    """Plays until it knows the best arm.
+    """Samples arms until it recommends one.
 
     Attributes:
         pulls, reward_sum, mean: Plays, sum of rewards and mean reward of each arm, (K, B).
@@ -120,11 +120,11 @@ class Identifier(Family):
 
 
 class FixedConfidence(Identifier):
-    """Stops as soon as its answer is right with a given probability.
+    """Fixed-confidence identification: stops once the recommendation is right with a given probability.
 
     Args:
-        delta: Largest probability of a wrong answer. With the "practical" threshold, this has no proof.
-        threshold: When to stop: the "proved" rule, or the "practical" one, which takes far fewer samples.
+        delta: Largest probability of a wrong recommendation. With the "practical" threshold, this has no proof.
+        threshold: Stopping rule: the "proved" threshold, or the "practical" one, which takes far fewer samples.
     """
 
     def __init__(self, problem: Problem, streams: Streams, delta: float, threshold: Threshold) -> None:
@@ -140,7 +140,7 @@ class FixedConfidence(Identifier):
 
 def check_delta(delta: float) -> None:
     """Refuse what is no probability of an error."""
-    check_within("delta", delta, "(0, 1)", "it is the probability of a wrong answer")
+    check_within("delta", delta, "(0, 1)", "it is the probability of a wrong recommendation")
 
 
 def common_noise(problem: Problem) -> float:
@@ -153,5 +153,5 @@ def common_noise(problem: Problem) -> float:
     if sd is None:
         return 0.0
     if sd.min() != sd.max() or sd.min() <= 0.0:
-        raise UnsupportedProblem("needs the same noise, above 0, on all arms")
+        raise UnsupportedProblem("needs the same positive noise level on all arms")
     return float(sd[0])

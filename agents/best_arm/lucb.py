@@ -123,10 +123,10 @@ def choose_pair_by_bounds(
 
 @register_agent("lucb", source="Kalyanakrishnan et al. (2012), Sect. 3")
 class LUCB(FixedConfidence):
-    """Finds the best arm by playing the leader and its strongest rival, and stops.
+    """LUCB: fixed-confidence best-arm identification that samples the leader and its strongest rival.
 
     Args:
-        epsilon: Arms that are worse by less than this are good enough.
+        epsilon: PAC tolerance: an arm that is worse than the best by less than this counts as correct.
     """
 
     def __init__(
@@ -162,7 +162,7 @@ class LUCB(FixedConfidence):
 
 @register_agent("kl_lucb", source="Kaufmann and Kalyanakrishnan (2013), Sect. 3; threshold of this project")
 class KLLUCB(LUCB):
-    """LUCB with bounds from the Kullback-Leibler divergence."""
+    """KL-LUCB: fixed-confidence best-arm identification with Kullback-Leibler confidence bounds."""
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

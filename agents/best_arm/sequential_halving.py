@@ -1,4 +1,4 @@
-"""Sequential halving (Karnin, Koren and Somekh, 2013): the best arm within a budget of T samples.
+"""Sequential halving (Karnin, Koren and Somekh, 2013): best-arm identification with a fixed budget of T samples.
 
 In each of ``ceil(log2 K)`` phases every arm of the list is played ``floor(T / (S ceil(log2 K)))`` times, where S is
 the length of the list. The half with the larger means, rounded up, goes on to the next phase; the last arm is the
@@ -40,7 +40,7 @@ def schedule(n_arms: int, budget: int) -> list[tuple[int, int]]:
 
 @register_agent("sequential_halving", source="Karnin, Koren and Somekh (2013), Alg. 2")
 class SequentialHalving(Identifier):
-    """Finds the best arm within a budget, dropping half of the arms in each phase.
+    """Sequential halving: fixed-budget best-arm identification that drops half of the arms in each phase.
 
     Args:
         budget: Number of samples. Default: the horizon.
@@ -57,7 +57,7 @@ class SequentialHalving(Identifier):
     ) -> None:
         budget = problem.horizon if budget is None else budget
         if budget is None:
-            raise UnsupportedProblem("needs a budget of samples, and the horizon is unknown: pass budget=")
+            raise UnsupportedProblem("needs a sample budget or the horizon, got neither: pass budget=")
         phases = schedule(problem.n_arms, budget)
         if phases and phases[0][1] < 1:
             least = problem.n_arms * len(phases)

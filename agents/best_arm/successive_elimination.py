@@ -6,7 +6,7 @@ When every active arm was played n times, arm i is dropped if
 
 and the last arm is the answer. ``scale`` is 1 for rewards in [0, 1] and twice the noise level of Gaussian ones. With
 c = 4 the answer is wrong with probability at most delta, by Hoeffding's inequality for all arms and all n together.
-Where rewards are late or missing, arms have unequal numbers of them, and n is the least. With
+Where rewards are delayed or missing, arms have unequal numbers of them, and n is the least. With
 ``threshold="practical"``, the logarithm is ``log((1 + log(samples)) / delta)``, as for `track_and_stop`: without proof.
 
 Differences from [1]: its beta, with n in place of 2 n, is larger by sqrt(2), and takes about twice as many samples.
@@ -74,11 +74,11 @@ def eliminate(
 
 @register_agent("successive_elimination", source="Even-Dar, Mannor and Mansour (2006), Alg. 3")
 class SuccessiveElimination(FixedConfidence):
-    """Finds the best arm by dropping worse ones, and stops.
+    """Successive elimination: fixed-confidence best-arm identification that drops clearly worse arms.
 
     Args:
-        c: Constant of the proved width; [1] uses 4. Any value from 1 on keeps the promise.
-        threshold: When to drop an arm: by the "proved" width, or the "practical" one, which takes far fewer samples.
+        c: Constant of the proved confidence width; [1] uses 4. The guarantee holds for any value of at least 1.
+        threshold: Elimination rule: the "proved" width, or the "practical" one, which takes far fewer samples.
     """
 
     def __init__(
@@ -90,7 +90,7 @@ class SuccessiveElimination(FixedConfidence):
         c: float = 4.0,
         threshold: Threshold = "proved",
     ) -> None:
-        check_at_least("c", c, 1, "4 is the published one")
+        check_at_least("c", c, 1, "the published value is 4")
         super().__init__(problem, streams, delta, threshold)
         self._c = c
         self.active = np.ones_like(self.mean)

@@ -50,11 +50,11 @@ def challenge(mean: FloatArray, pulls: FloatArray, sd: float, coin: FloatArray, 
 
 @register_agent("top_two_thompson", source="Russo (2016); Shang et al. (2020), T3C")
 class TopTwoThompson(FixedConfidence):
-    """Finds the best arm by Thompson sampling with a leader and a challenger, and stops.
+    """Top-two Thompson sampling (T3C): fixed-confidence best-arm identification.
 
     Args:
         beta: Probability of playing the leader.
-        threshold: When to stop: the "practical" or the "proved" rule of `track_and_stop`.
+        threshold: Stopping rule: the "practical" or the "proved" threshold of `track_and_stop`.
     """
 
     def __init__(
@@ -66,7 +66,7 @@ class TopTwoThompson(FixedConfidence):
         beta: float = 0.5,
         threshold: Threshold = "practical",
     ) -> None:
-        check_within("beta", beta, "(0, 1)", "it is the share of the leader")
+        check_within("beta", beta, "(0, 1)", "it is the probability of playing the leader")
         super().__init__(problem, streams, delta, threshold)
         self.beta, self._stream, self._best = beta, streams.agent, np.empty(streams.size)
 

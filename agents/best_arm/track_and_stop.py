@@ -52,10 +52,10 @@ def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
 
 @register_agent("track_and_stop", source="Garivier and Kaufmann (2016), D-tracking")
 class TrackAndStop(FixedConfidence):
-    """Finds the best arm with as few samples as the lower bound allows, and stops.
+    """Track-and-Stop: fixed-confidence identification with asymptotically optimal sample complexity.
 
     Args:
-        threshold: When to stop: the "practical" rule of [1], or the "proved" one, which takes more samples.
+        threshold: Stopping rule: the "practical" threshold of [1], or the "proved" one, which takes more samples.
     """
 
     def __init__(

@@ -1,1 +1,1 @@
-"""Agents that choose several arms at once."""
+"""Combinatorial bandits and ranking: the action is a slate of arms, with semi-bandit or click feedback."""

@@ -1,4 +1,4 @@
-"""Shared by agents that choose lists: what was seen of each arm."""
+"""Base of agents that choose slates: statistics of each arm from semi-bandit feedback."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ AWAY = -1e300  # the value of an arm that is not there: worse than any sum of ot
 
 
 class ListPolicy:
-    """Learns from every arm that somebody looked at.
+    """Learns from every arm of the slate that was observed.
 
     Attributes:
         mean: Mean of what each arm showed, (K, B).
-        seen: How often somebody looked at it, (K, B).
+        seen: How often it was observed, (K, B).
         total: Sum of what it showed, (K, B).
     """
 
@@ -32,7 +32,9 @@ class ListPolicy:
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.n_places is None:
-            raise UnsupportedProblem("chooses lists, and here one arm is played at a time: play ucb1")
+            raise UnsupportedProblem(
+                "needs an environment with slates, such as several_arms: for one arm per round, use ucb1"
+            )
         need_unit_interval(problem)
         self._problem = problem
         self.mean, self.seen, self.total = np.zeros((3, problem.n_arms, streams.size))

@@ -1,11 +1,11 @@
-"""CascadeUCB1 (Kveton et al., 2015): UCB1 for lists that visitors read from the top to the first click.
+"""CascadeUCB1 (Kveton et al., 2015): UCB1 for the cascade model, where a user reads down to the first click.
 
-Shows the M articles with the largest
+Shows the M items with the largest
 
     mean[k] + sqrt(1.5 log(t - 1) / seen[k])
 
-the largest first, and before them those that nobody has seen. An article is seen if it stands at or above the click:
-nobody knows whether those below would have pleased.
+the largest first, and before them those that were never observed. An item is observed if it stands at or above the
+click: those below give no feedback.
 
 References:
     [1] Kveton, Szepesvari, Wen and Ashkan, "Cascading Bandits: Learning to Rank in the Cascade Model", ICML 2015,
@@ -31,7 +31,7 @@ __all__ = ["CascadeUCB1"]
 
 @register_agent("cascade_ucb1", source="Kveton et al. (2015), Alg. 1 and 2")
 class CascadeUCB1(ListPolicy):
-    """UCB1 for the cascade model.
+    """CascadeUCB1: online learning to rank in the cascade model.
 
     Args:
         c: Exploration constant; 1.5 is that of [1].

@@ -1,6 +1,6 @@
-"""Combinatorial Thompson sampling (Wang and Chen, 2018): the best list for one draw of every arm's mean.
+"""Combinatorial Thompson sampling (Wang and Chen, 2018): the best slate for one posterior sample of the means.
 
-Draws a mean for each arm from its posterior, Beta(1, 1) at first, and plays the list that would be best if these were
+Draws a mean for each arm from its posterior, Beta(1, 1) at first, and plays the slate that would be best if these were
 the truth. A reward strictly between 0 and 1 counts as a success with that probability.
 
 References:
@@ -24,7 +24,7 @@ __all__ = ["CTS"]
 
 @register_agent("cts", source="Wang and Chen (2018), Alg. 1")
 class CTS(ListPolicy):
-    """Thompson sampling for lists: the M best arms, the best path through a network, the best matching."""
+    """Combinatorial Thompson sampling (CTS) with semi-bandit feedback: top-M arms, paths or matchings."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)

@@ -1,10 +1,10 @@
-"""CUCB (Chen, Wang and Yuan, 2013): optimism about every arm, and the best list for an optimist.
+"""CUCB (Chen, Wang and Yuan, 2013): the best slate for the upper confidence bounds of the arms.
 
-Plays the list that would be best if every arm k had the value
+Plays the slate that would be best if every arm k had the value
 
     min(1, mean[k] + sqrt(3 log(t) / (2 seen[k])))
 
-and 1 as long as nobody has seen it.
+and 1 until it has been observed.
 
 References:
     [1] Chen, Wang and Yuan, "Combinatorial Multi-Armed Bandit: General Framework and Applications", ICML 2013,
@@ -30,7 +30,7 @@ __all__ = ["CUCB"]
 
 @register_agent("cucb", source="Chen, Wang and Yuan (2013), Alg. 1")
 class CUCB(ListPolicy):
-    """Optimism for lists: the M best arms, the best path through a network, the best matching.
+    """Combinatorial UCB (CUCB) with semi-bandit feedback: top-M arms, paths or matchings.
 
     Args:
         c: Exploration constant; 1.5 is that of [1].

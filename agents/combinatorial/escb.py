@@ -1,11 +1,11 @@
-"""ESCB (Combes et al., 2015): a confidence bound for each list, not the sum of those of its arms.
+"""ESCB (Combes et al., 2015): a confidence bound for each slate, not the sum of those of its arms.
 
-Plays the list with the largest
+Plays the slate with the largest
 
     sum of mean[k]  +  sqrt(c log(t) / 2  *  sum of 1 / seen[k])
 
-over its arms k, and lists with arms that nobody has seen before all others. The width grows with the root of the number
-of arms, where that of `cucb` grows with the number itself. It goes through all lists, so there must not be too many.
+over its arms k, and slates with unobserved arms before all others. The width grows with the root of the number of arms,
+where that of `cucb` grows with the number itself. It enumerates all slates, so there must not be too many.
 
 References:
     [1] Combes, Talebi, Proutiere and Lelarge, "Combinatorial Bandits Revisited", NeurIPS 2015, ESCB-2.
@@ -53,10 +53,11 @@ def choose(mean: FloatArray, rate: FloatArray, factor: float, lists: IntArray, o
 
 @register_agent("escb", source="Combes et al. (2015), ESCB-2")
 class ESCB(ListPolicy):
-    """Optimism about whole lists.
+    """ESCB: combinatorial semi-bandits with one upper confidence bound for each whole slate.
 
     Args:
-        c: Exploration constant; 1 is used in practice, and the proof has ``log(t) + 4 M log log t`` for the budget.
+        c: Exploration constant; 1 is used in practice, and the proof has ``log(t) + 4 M log log t`` as its exploration
+            level.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
@@ -64,7 +65,7 @@ class ESCB(ListPolicy):
         super().__init__(problem, streams)
         places = problem.n_places or 1
         if problem.lists is None and (n_lists := math.comb(problem.n_arms, places)) > MOST:
-            raise UnsupportedProblem(f"goes through all lists, and there are {n_lists:,}, more than {MOST:,}: play cts")
+            raise UnsupportedProblem(f"can enumerate at most {MOST:,} slates, got {n_lists:,}: use cts")
         every = combinations(range(problem.n_arms), places)
         self.c, self._lists = c, np.array([*every]) if problem.lists is None else problem.lists
         self._action = np.zeros((places, streams.size), dtype=np.int64)

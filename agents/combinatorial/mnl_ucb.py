@@ -1,18 +1,20 @@
-"""MNL-UCB (Agrawal et al., 2019): optimism where a visitor buys at most one of the articles shown.
+"""MNL-UCB (Agrawal et al., 2019): assortment selection under the multinomial logit (MNL) choice model.
 
-Shows the same articles until somebody buys nothing, which ends an epoch. The number of sales of article k in an epoch
-then has the mean v[k], its attraction, whatever stood beside it. With v its mean over the n epochs that had it, shows
-the articles that would bring most if each had the attraction
+A customer buys at most one of the items shown. The agent shows the same assortment until a customer buys nothing, which
+ends an epoch. The number of sales of item k in an epoch then has the mean v[k], its attraction, whatever stood beside
+it. With v its mean over the n epochs that had it, it shows the assortment with the largest expected revenue if each had
+the attraction
 
     min(1, v[k] + sqrt(v[k] x) + x),   x = c log(sqrt(K) epoch + 1) / n
 
 and 1 as long as no epoch had it.
 
+Provenance: the formulas are from the code [2], which has c = 48.
+
 References:
     [1] Agrawal, Avadhanula, Goyal and Zeevi, "MNL-Bandit: A Dynamic Learning Approach to Assortment Selection",
         Operations Research 67 (2019), Algorithm 1.
-    [2] mnl_bandit_learner/ucb.py in https://github.com/Alanthink/banditpylib, by other authors: the formulas are from
-        there, with c = 48.
+    [2] mnl_bandit_learner/ucb.py in https://github.com/Alanthink/banditpylib, by other authors.
 """
 
 from __future__ import annotations
@@ -47,24 +49,24 @@ def highest_attractions(sold: FloatArray, epochs: FloatArray, epoch: FloatArray,
 
 @register_agent("mnl_ucb", source="Agrawal et al. (2019), Alg. 1")
 class MNLUCB(ListPolicy):
-    """Optimism for articles that take sales from each other.
+    """MNL-UCB: assortment selection under the multinomial logit model.
 
     Args:
-        c: Exploration constant. The proof needs 48, with which an ordinary shop sees no learning for thousands of
-            visitors.
+        c: Exploration constant. The proof needs 48, with which an ordinary instance shows no learning for thousands of
+            rounds.
 
     Attributes:
-        epochs: How many epochs have ended with each article in the list, (K, B).
+        epochs: How many epochs have ended with each item in the assortment, (K, B).
         epoch: How many have ended, and this one, (B,).
-        goes_on: Whether somebody has bought something in the last round, so that the epoch goes on, (B,).
-        offered: The list of the last round, (M, B).
+        goes_on: Whether there was a purchase in the last round, so that the epoch goes on, (B,).
+        offered: The assortment of the last round, (M, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
         check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         if problem.prices is None:
-            raise UnsupportedProblem("needs the prices of the articles, of which a visitor buys one: play cucb")
+            raise UnsupportedProblem("needs item prices, as in the environment assortment: without prices, use cucb")
         self.c, self._prices = c, problem.prices
         self.epochs, self.epoch = np.zeros_like(self.seen), np.ones(streams.size)
         self.goes_on = np.zeros(streams.size, dtype=np.bool_)

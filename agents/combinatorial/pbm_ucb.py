@@ -1,7 +1,7 @@
-"""PBM-UCB (Lagree, Vernade and Cappe, 2016): UCB for lists in which lower places are looked at less often.
+"""PBM-UCB (Lagree, Vernade and Cappe, 2016): UCB for the position-based model; lower positions are examined less.
 
-With n the times that article k was shown, s its clicks, and m the sum of the chances that somebody looked, plays the
-articles with the largest
+With n the times that item k was shown, s its clicks, and m the sum of its examination probabilities, plays the items
+with the largest
 
     s / m + sqrt(n / m) sqrt(c log(t) / (2 m))
 
@@ -32,15 +32,15 @@ __all__ = ["PBMUCB"]
 
 @register_agent("pbm_ucb", source="Lagree et al. (2016)")
 class PBMUCB(ListPolicy):
-    """UCB that knows how often visitors look at each place.
+    """PBM-UCB: online learning to rank in the position-based model, with known examination probabilities.
 
-    If nobody knows these chances, they count as 1.
+    If these probabilities are unknown, they count as 1.
 
     Args:
         c: Exploration constant; the authors of [2] take a little more than 1.
 
     Attributes:
-        looked: Sum of the chances that somebody looked at each article, (K, B).
+        looked: Sum of the examination probabilities of each item, (K, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:

@@ -1,13 +1,13 @@
-"""TopRank (Lattimore, Kveton, Li and Szepesvari, 2018): a ranking for visitors who click in whatever way.
+"""TopRank (Lattimore, Kveton, Li and Szepesvari, 2018): online learning to rank without a specific click model.
 
-Articles stand in blocks, at first all in one. The list has the first block on top, then the second, and so on, each in
-a random order. For two articles i and j of a block, S is how many more clicks i has had, and N how often one of them
-was clicked and the other was not. Once
+Items stand in blocks, at first all in one. The slate has the first block on top, then the second, and so on, each in a
+random order. For two items i and j of a block, S is how many more clicks i has had, and N how often one of them was
+clicked and the other was not. Once
 
     S >= sqrt(2 N log(3.43 T sqrt(N)))
 
-i is better than j for good. The first block has those that no other is better than, the second those that only
-articles of the first are better than, and so on.
+i is better than j for good. The first block has those that no other is better than, the second those that only items of
+the first are better than, and so on.
 
 References:
     [1] Lattimore, Kveton, Li and Szepesvari, "TopRank: A Practical Algorithm for Online Stochastic Ranking", NeurIPS
@@ -84,20 +84,20 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
 
 @register_agent("toprank", source="Lattimore et al. (2018)")
 class TopRank(ListPolicy):
-    """Sorts articles into blocks by comparing their clicks; needs no model of how visitors click.
+    """TopRank: online learning to rank by pairwise click differences, without a specific click model.
 
     Attributes:
-        lead, count: How many more clicks one article has had than another, and how often they differed, (K, K, B).
+        lead, count: How many more clicks one item has had than another, and how often they differed, (K, K, B).
         better: Whether one is better than another, (K, K, B).
-        block: The block of each article, from 0 on, (K, B).
+        block: The block of each item, from 0 on, (K, B).
     """
 
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.lists is not None:
-            raise UnsupportedProblem("ranks all arms, and only some lists are allowed: play cucb")
-        horizon = known_horizon(problem, "for its threshold", "play cascade_ucb1")
+            raise UnsupportedProblem("needs every ranking to be allowed, got a restricted set of slates: use cucb")
+        horizon = known_horizon(problem, "for its threshold", "use cascade_ucb1")
         super().__init__(problem, streams)
         self._horizon, self._stream = float(horizon), streams.agent
         shape = (problem.n_arms, *self.seen.shape)

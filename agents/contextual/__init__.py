@@ -1,1 +1,1 @@
-"""Agents that see features before they act."""
+"""Contextual bandits: linear, logistic and neural agents that observe features before they choose an arm."""

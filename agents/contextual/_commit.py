@@ -1,4 +1,4 @@
-"""Shared by agents that query a list of arms and then commit to one."""
+"""Base of explore-then-commit agents for misspecified linear bandits: query a list of arms, then commit to one."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ def fixed_features(problem: Problem) -> FloatArray:
     context = known_context(problem)
     if context.features is None or context.features.shape[2] != 1:
         raise UnsupportedProblem(
-            "needs features that are the same in every round and replication: play it on misspecified_linear"
+            "needs features that are the same in every round and replication: use the environment misspecified_linear"
         )
     features = np.ascontiguousarray(context.features[:, :, 0].T)
     longest = max(math.hypot(*row) for row in features.tolist())
     if longest > 1.0 + 1e-9:
-        raise UnsupportedProblem(f"needs features of length at most 1, got one of {longest:.6g}: rescale them")
+        raise UnsupportedProblem(f"needs features of norm at most 1, got a norm of {longest:.6g}: rescale them")
     return features
 
 

@@ -1,4 +1,4 @@
-"""Ridge regressions that forget: in round t the observation of round s has weight ``gamma^(t - s)``.
+"""Discounted ridge regression: in round t the observation of round s has weight ``gamma^(t - s)``.
 
     gram   = ridge I + sum gamma^(t - s) x x'          second = ridge I + sum gamma^(2 (t - s)) x x'
     theta  = gram^-1 sum gamma^(t - s) r x             spread = gram^-1 second gram^-1
@@ -107,7 +107,7 @@ def lower_product(lower: FloatArray, x: FloatArray) -> FloatArray:
 
 
 class DiscountedRidge(Ridge):
-    """M ridge regressions that forget, in each of B lanes; arguments as of `Ridge`, whose inverse is not kept.
+    """M discounted ridge regressions in each of B lanes; arguments as for `Ridge`, whose inverse is not kept.
 
     Attributes:
         gamma: Discount per round, which the agent sets.
@@ -154,9 +154,9 @@ class DiscountedRidge(Ridge):
 def discount_for(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
     """``1 - (variation / (d T))^(2 / 3)``, unless gamma is given."""
     if gamma is not None:
-        check_within("gamma", gamma, "(0, 1]", "1 forgets nothing")
+        check_within("gamma", gamma, "(0, 1]", "1 means no discounting")
         return gamma
-    check_positive("variation", variation, "where nothing changes play linucb")
+    check_positive("variation", variation, "for a stationary problem, use linucb")
     horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)
     if gamma <= 0.0:

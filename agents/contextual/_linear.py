@@ -1,4 +1,4 @@
-"""What linear agents share: features of the arms, one regression for all arms or one for each, and greedy play.
+"""Base of linear contextual agents: arm features, shared or disjoint ridge regressions, and arm selection.
 
 An agent is little more than how it scores the arms:
 
@@ -58,7 +58,7 @@ def models_of(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
         disjoint = not context.per_arm
     if not disjoint and not context.per_arm:
         raise UnsupportedProblem(
-            "needs features for each arm, and here one vector goes with all: play an agent with one model per arm, "
+            "needs features for each arm, got one vector for all arms: use an agent with one model per arm, "
             "such as linucb_disjoint"
         )
     return context, problem.n_arms if disjoint else 1
@@ -90,7 +90,7 @@ def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
 
     M is the largest size of a reward, and L that of the features; 1 if they are larger or unknown.
     """
-    check_at_least("parameter_norm", parameter_norm, 0, "it bounds the parameter's length")
+    check_at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter")
     context = known_context(problem)
     known = context.parameter_norm if parameter_norm is None else parameter_norm
     largest = max(map(abs, problem.reward_range or (1.0,))) or 1.0
@@ -119,7 +119,7 @@ def feature_length(context: Context, feature_norm: float | None) -> float:
     """L, the length of an arm's features: as given, else as known."""
     length = context.feature_norm if feature_norm is None else feature_norm
     if length is None:
-        raise UnsupportedProblem("needs a bound on the features, and the environment knows none: give feature_norm=")
+        raise UnsupportedProblem("needs a bound on the feature norm, got none from the environment: pass feature_norm=")
     check_at_least("feature_norm", length, 0)
     return length
 
@@ -133,8 +133,8 @@ class LinearPolicy(ScorePolicy):
     Args:
         scale: R, the sub-Gaussian constant of the noise. Default: the largest known noise level, or half the width of
             the rewards' interval. If it is not 1 to 2 wide, the level is learnt, and the default ridge is 1e-6.
-        ridge: Lambda, the weight of the prior. Default: 1, or L^2 if all features are shorter than L < 1.
-        disjoint: One parameter per arm. Default: only if all arms have the same features.
+        ridge: Ridge regularisation lambda. Default: 1, or L^2 if all features have a norm below L < 1.
+        disjoint: Disjoint model, with one parameter vector per arm. Default: only if all arms have the same features.
 
     Attributes:
         models: The regressions, one for all arms or one for each.

@@ -1,4 +1,4 @@
-"""Small neural networks, one in every lane: a layer of hidden units, and one prediction for each model.
+"""One-hidden-layer ReLU networks, one in every lane, with one prediction for each model.
 
     units = max(0, W x)            prediction[m] = V[m]' units
 

@@ -1,4 +1,4 @@
-"""Ridge regressions, M of them in every lane, kept up to date observation by observation.
+"""Online ridge regression: M models in every lane, updated with each observation.
 
 Each model has seen features x with rewards r and weights w, and holds
 
@@ -163,4 +163,4 @@ class Posterior(Ridge):
 
 def check_ridge(ridge: float) -> None:
     """Refuse a lambda that is not positive and finite."""
-    check_positive("ridge", ridge, "without it V has no inverse in round 1")
+    check_positive("ridge", ridge, "without it the Gram matrix is singular in round 1")

@@ -1,4 +1,4 @@
-"""A neural network in every lane, trained repeatedly on the observations of that lane.
+"""Base of neural contextual agents: a network in every lane, retrained on the observations of that lane.
 
 It is trained whenever there are a tenth more observations, on the last ones that fit its memory. The largest reward
 counts as 1 while it learns: see `_network`.
@@ -46,7 +46,7 @@ def add_observations(gram: FloatArray, moment: FloatArray, x: FloatArray, model:
 
 
 class Lesson(NamedTuple):
-    """What some lanes were just trained on: n observations each.
+    """Training data of the lanes that were just trained: n observations each.
 
     Attributes:
         lanes: The lanes, (L,).
@@ -72,7 +72,7 @@ class Lesson(NamedTuple):
 
 
 class TrainedNetwork:
-    """A network with ``n_models`` predictions, and what it learns from. `NeuralPolicy` explains the parameters.
+    """A network with ``n_models`` predictions, and its replay buffer. `NeuralPolicy` explains the parameters.
 
     Attributes:
         network: It predicts rewards in units of ``unit``.
@@ -85,7 +85,7 @@ class TrainedNetwork:
         check_at_least("units", units, 1)
         check_at_least("passes", passes, 1)
         check_at_least("memory", memory, 1)
-        check_within("rate", rate, "(0, 2)", "it is the share of its error that a step takes away")
+        check_within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
         length = context.feature_norm or math.sqrt(context.n_features)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d, size = context.n_features + 1, streams.size
@@ -133,15 +133,15 @@ class TrainedNetwork:
 
 
 class NeuralPolicy(ScorePolicy):
-    """Plays by a network that is trained on what it has seen. A subclass defines `act` and ``update_some``.
+    """Chooses arms with a network trained on past observations. A subclass defines `act` and ``update_some``.
 
     Args:
         units: Number of hidden units.
-        passes: How often each training goes through the observations.
-        rate: Share of the error that one training step removes.
-        memory: How many of the last observations are kept; each training forgets the others.
-        ridge: Lambda, the weight of the prior.
-        disjoint: Separate outer weights for every arm. Default: only if all arms have the same features.
+        passes: Number of epochs over the observations in each training.
+        rate: Normalised learning rate: the share of the error that one training step removes.
+        memory: Size of the replay buffer: each training uses only this many of the latest observations.
+        ridge: Ridge regularisation lambda.
+        disjoint: Separate output weights for every arm. Default: only if all arms have the same features.
     """
 
     leaves_out_arms = True

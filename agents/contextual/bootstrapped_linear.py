@@ -45,13 +45,13 @@ def resample(uniform: FloatArray, thresholds: FloatArray) -> IntArray:
 
 @register_agent("bootstrapped_linear", source="Eckles and Kaptein (2014)")
 class BootstrappedLinear(LinearPolicy):
-    """Greedy play on one of J bootstrapped regressions, drawn in every round.
+    """Bootstrap Thompson sampling: greedy on one of J bootstrapped linear models, drawn in each round.
 
     Args:
         replicates: J, the number of regressions.
-        weights: How often an observation counts: "double_or_nothing" or "poisson".
+        weights: Distribution of the bootstrap weights: "double_or_nothing" or "poisson".
         prior_sd: Standard deviation of the random parameter towards which each regression is pulled. Default: the
-            length of the parameter. If that is unknown, it is 1, or the largest size of a reward if that is less.
+            norm of the parameter. If that is unknown, it is 1, or the largest absolute reward if that is less.
     """
 
     def __init__(

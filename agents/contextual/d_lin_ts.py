@@ -1,4 +1,4 @@
-"""D-LinTS (Kim and Tewari, 2020): Thompson sampling in a linear model that forgets.
+"""D-LinTS (Kim and Tewari, 2020): discounted Thompson sampling for non-stationary linear bandits.
 
 Draws a parameter, and plays the arm that is best under it:
 
@@ -7,9 +7,10 @@ Draws a parameter, and plays the arm that is best under it:
 with theta, V and W of `d_linucb`, where an observation counts ``gamma`` times as much with every round that passes.
 With gamma = 1 this is `lin_ts`. R is the noise level; [1] proves its bound for a larger spread.
 
+Provenance: the formula is that of the code of the authors of [1].
+
 References:
-    [1] Kim and Tewari, "Randomized Exploration for Non-Stationary Stochastic Linear Bandits", UAI 2020; the formula is
-        that of the authors' code.
+    [1] Kim and Tewari, "Randomized Exploration for Non-Stationary Stochastic Linear Bandits", UAI 2020.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ __all__ = ["DLinTS"]
 
 @register_agent("d_lin_ts", source="Kim and Tewari (2020)")
 class DLinTS(LinearPolicy):
-    """Thompson sampling with a linear model that discounts the past, for tastes that change.
+    """D-LinTS: discounted linear Thompson sampling for non-stationary contextual bandits.
 
     Args:
         gamma: Discount per round, in (0, 1]. Default: the formula of `d_linucb`.
-        variation: Total change of the parameter up to the horizon. Only that formula uses it.
-        ridge: Lambda, the weight of the prior. Default: ``min(1, d (R / S)^2)``. S is the length of the parameter, 1 if
+        variation: Variation budget: the total change of the parameter up to the horizon. Only that formula uses it.
+        ridge: Ridge regularisation lambda. Default: ``min(1, d (R / S)^2)``. S is the norm of the parameter, 1 if
             unknown, and R is at least S / 1000.
     """
 

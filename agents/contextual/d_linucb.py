@@ -1,4 +1,4 @@
-"""D-LinUCB (Russac, Vernade and Cappe, 2019): optimism in a linear model that forgets.
+"""D-LinUCB (Russac, Vernade and Cappe, 2019): discounted LinUCB for non-stationary linear bandits.
 
 Plays the arm with the largest
 
@@ -8,16 +8,16 @@ Plays the arm with the largest
     theta = V^-1 sum gamma^(t - s) r x
     beta  = sqrt(ridge) S + R sqrt(2 log(1 / delta) + d log(1 + L^2 (1 - gamma^(2 n)) / (d ridge (1 - gamma^2))))
 
-over the rounds s that were played, n in number. The noise is R-sub-Gaussian, features are at most L long and parameters
-at most S. If the parameter travels at most a distance ``variation`` up to round T, all its steps added, the discount
+over the rounds s that were played, n in number. The noise is R-sub-Gaussian, features have norm at most L and
+parameters at most S. If the total variation of the parameter up to round T is at most ``variation``, the discount
 
     gamma = 1 - (variation / (d T))^(2/3)
 
-is that of [1], Corollary 1. Its proof of a regret of order variation^(1/3) T^(2/3) has a gap; the mended proof of
+is that of [1], Corollary 1. Its proof of a regret of order variation^(1/3) T^(2/3) has a gap; the corrected proof of
 [2] gives variation^(1/4) T^(3/4), for another discount: 1 - gamma of the order (variation / T)^(1/2).
 
-Rewards that arrive late count from the round in which they arrive. With one parameter per arm (``disjoint``) d becomes
-d K, and S the length of all parameters together, as in `oful`.
+Delayed rewards count from the round in which they arrive. With one parameter per arm (``disjoint``) d becomes d K, and
+S the norm of all parameters together, as in `oful`.
 
 References:
     [1] Russac, Vernade and Cappe, "Weighted Linear Bandits for Non-Stationary Environments", NeurIPS 2019, Algorithm 1.
@@ -45,16 +45,16 @@ __all__ = ["DLinUCB"]
 
 @register_agent("d_linucb", source="Russac, Vernade and Cappe (2019), Alg. 1")
 class DLinUCB(LinearPolicy):
-    """LinUCB that discounts the past, for tastes that change.
+    """D-LinUCB: discounted LinUCB for non-stationary contextual bandits.
 
     Args:
         gamma: Discount per round, in (0, 1]. Default: the formula above.
-        variation: Total change of the parameter up to the horizon. Only that formula uses it.
-        alpha: Factor of the widths; the proof has 1.
-        delta: Probability that an interval fails.
-        parameter_norm: S, the length of the parameter (of each arm's, if disjoint). Default: the environment's value,
-            or 1, or the largest size of a reward if that is less.
-        feature_norm: L, the length of the features. Default: the environment's value.
+        variation: Variation budget: the total change of the parameter up to the horizon. Only that formula uses it.
+        alpha: Factor on the confidence widths; the proof has 1.
+        delta: Failure probability of a confidence interval.
+        parameter_norm: S, the norm of the parameter (of each arm's, if disjoint). Default: the environment's value, or
+            1, or the largest absolute reward if that is less.
+        feature_norm: L, the norm of the features. Default: the environment's value.
     """
 
     uses_horizon = True
@@ -76,7 +76,7 @@ class DLinUCB(LinearPolicy):
         **shared: Any,
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
-        check_at_least("alpha", alpha, 0, "it weighs the widths")
+        check_at_least("alpha", alpha, 0, "it scales the confidence widths")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
         dimension, n_models = self.models.dimension, len(self.models.gram)

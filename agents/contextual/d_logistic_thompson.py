@@ -1,9 +1,9 @@
-"""Thompson sampling in a logistic model that forgets: `logistic_thompson` with the discount of `d_linucb`.
+"""Discounted logistic Thompson sampling: `logistic_thompson` with the discount of `d_linucb`.
 
 The posterior keeps a working response and a weight of each reward, as `logistic_thompson` does. Here they count
 ``gamma`` times as much with every round that passes. A round draws the parameter as `d_lin_ts` does.
 
-This combination is the project's own, for clicks where tastes change. No bound on its regret is known.
+Provenance: this combination is the project's own, for non-stationary click rates. No bound on its regret is known.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ __all__ = ["DLogisticThompson"]
 
 @register_agent("d_logistic_thompson", source="this project; after Chapelle and Li (2011) and Kim and Tewari (2020)")
 class DLogisticThompson(LogisticThompson):
-    """Thompson sampling with a logistic model that discounts the past, for rewards in [0, 1] and tastes that change.
+    """Discounted logistic Thompson sampling for non-stationary contextual bandits; rewards in [0, 1].
 
     Args:
         gamma: Discount per round, in (0, 1]. Default: the formula of `d_linucb`.
-        variation: Total change of the parameter up to the horizon. Only that formula uses it.
+        variation: Variation budget: the total change of the parameter up to the horizon. Only that formula uses it.
     """
 
     uses_horizon = True

@@ -30,7 +30,7 @@ __all__ = ["EpsilonGreedyLinear"]
 
 @register_agent("epsilon_greedy_linear", source="folklore; with decay after Langford and Zhang (2007)")
 class EpsilonGreedyLinear(LinearPolicy):
-    """Greedy play on a linear model with uniform exploration.
+    """Epsilon-greedy for linear contextual bandits: ridge regression with uniform exploration.
 
     Args:
         epsilon: Probability of exploring. Ignored with ``decay``.

@@ -83,9 +83,9 @@ def _known_design(features: bytes, n_arms: int, slack: float) -> FloatArray:
 
 @register_agent("g_optimal", source="Lattimore, Szepesvari and Weisz (2020), Sect. 3")
 class GOptimal(QueryAndCommit):
-    """Queries a G-optimal design, and commits to the best arm of the least-squares fit.
+    """G-optimal design for misspecified linear bandits: commits to the best arm of a least-squares fit.
 
-    It needs Gaussian noise, and fixed features of length at most 1 that all replications share.
+    It needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
 
     Args:
         accuracy: Largest error that noise may add to a fit.

@@ -1,4 +1,4 @@
-"""Thompson sampling for linear bandits (Agrawal and Goyal, 2013).
+"""LinTS (Agrawal and Goyal, 2013): Thompson sampling for linear contextual bandits.
 
 Draws a parameter from a Gaussian around the ridge regression, and plays the arm that is best under it:
 
@@ -42,12 +42,12 @@ __all__ = ["LinTS"]
 
 @register_agent("lin_ts", source="Agrawal and Goyal (2013), Alg. 1")
 class LinTS(LinearPolicy):
-    """Thompson sampling with a linear model and a Gaussian posterior.
+    """LinTS: Thompson sampling for linear contextual bandits, with a Gaussian posterior.
 
     Args:
         inflate: Widen the posterior to v = R sqrt(9 d log(t / delta)), as the proof of [1] does.
         delta: Probability that the bound of [1] fails; used with ``inflate``.
-        ridge: Lambda, the weight of the prior. Default: ``min(1, d (R / S)^2)``. S is the length of the parameter, 1 if
+        ridge: Ridge regularisation lambda. Default: ``min(1, d (R / S)^2)``. S is the norm of the parameter, 1 if
             unknown, and R is at least S / 1000.
     """
 

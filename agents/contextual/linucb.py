@@ -1,4 +1,4 @@
-"""LinUCB (Li, Chu, Langford and Schapire, 2010): optimism in a ridge regression of rewards on features.
+"""LinUCB (Li, Chu, Langford and Schapire, 2010): upper confidence bounds for linear contextual bandits.
 
 Plays the arm with the largest
 
@@ -38,14 +38,14 @@ __all__ = ["LinUCB", "LinUCBDisjoint"]
 
 @register_agent("linucb", source="Li et al. (2010), Sect. 3")
 class LinUCB(LinearPolicy):
-    """LinUCB with one parameter for all arms.
+    """LinUCB: upper confidence bounds for linear contextual bandits, with one model shared by all arms.
 
     The arms must have features of their own.
 
     Args:
-        alpha: Weight of the widths. Default: ``1 + sqrt(ln(2 / delta) / 2)`` times the scale of the rewards. If their
-            interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
-        delta: Probability that an interval of [1] fails, which sets alpha.
+        alpha: Factor on the confidence widths. Default: ``1 + sqrt(ln(2 / delta) / 2)`` times the scale of the rewards.
+            If their interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
+        delta: Failure probability of a confidence interval of [1]; it sets the default alpha.
     """
 
     disjoint = False
@@ -61,7 +61,7 @@ class LinUCB(LinearPolicy):
         tie: Tie = "first",
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
-        check_at_least("alpha", alpha, 0, "it weighs the widths")
+        check_at_least("alpha", alpha, 0, "it scales the confidence widths")
         noise = NoiseLevel(problem, None, streams.size) if alpha is None and problem.reward_range else None
         super().__init__(problem, streams, noise, ridge=ridge, disjoint=self.disjoint, tie=tie)
         if alpha is None:
@@ -82,6 +82,6 @@ class LinUCB(LinearPolicy):
 
 @register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1")
 class LinUCBDisjoint(LinUCB):
-    """LinUCB with one parameter for each arm."""
+    """Disjoint LinUCB: upper confidence bounds for linear contextual bandits, with one model per arm."""
 
     disjoint = True

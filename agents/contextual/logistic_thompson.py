@@ -1,4 +1,4 @@
-"""Thompson sampling for logistic rewards, with Laplace's approximation (Chapelle and Li, 2011).
+"""Thompson sampling for logistic contextual bandits, with the Laplace approximation (Chapelle and Li, 2011).
 
 A reward in [0, 1] has the mean ``s(x' theta)`` with s the logistic function. The posterior is kept as a Gaussian,
 N(m, H^-1), beginning with N(0, I / ridge). A round draws theta from it, with H^-1 widened by v^2, and plays the arm
@@ -69,7 +69,7 @@ def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -
 
 @register_agent("logistic_thompson", source="Chapelle and Li (2011), Alg. 3, with a full matrix")
 class LogisticThompson(LinearPolicy):
-    """Thompson sampling with a logistic model and Laplace's approximation, for rewards in [0, 1].
+    """Thompson sampling for logistic contextual bandits (Laplace approximation); rewards in [0, 1].
 
     Args:
         v: Factor on the posterior's standard deviation: 1 samples the posterior, smaller values explore less.
@@ -82,7 +82,7 @@ class LogisticThompson(LinearPolicy):
         check_at_least("v", v, 0, "it widens the posterior")
         super().__init__(problem, streams, **shared)
         if problem.reward_range != (0.0, 1.0):
-            raise UnsupportedProblem("needs rewards in [0, 1], got others: play lin_ts")
+            raise UnsupportedProblem("needs rewards in [0, 1]: for other rewards, use lin_ts")
         self.v = v
         self._stream = streams.agent
         self._predictions = np.empty_like(self._scores)

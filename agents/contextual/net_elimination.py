@@ -1,19 +1,21 @@
-"""Best query of an epsilon-net of sparse parameters, for misspecified linear bandits (derived in this project).
+"""Epsilon-net search for sparse misspecified linear bandits: query the best arm of every net point, then commit.
 
 Dong and Yang [1] show that with an s-sparse parameter O(epsilon^-s d^s) queries find an arm that is O(epsilon) from the
-best, where without sparsity exponentially many are needed. Their algorithm was not at hand; this one has the same
-guarantee, and is ours:
+best, where without sparsity exponentially many are needed. This algorithm has the same guarantee:
 
 1. For every support of s of the d features, a net of the unit ball: the lattice of spacing ``2 epsilon / sqrt(s)``, as
-   far as it comes within epsilon of the ball. So every s-sparse parameter of length at most 1 is within epsilon of a
-   net point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` of them.
+   far as it comes within epsilon of the ball. So every s-sparse parameter of norm at most 1 is within epsilon of a net
+   point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` of them.
 2. Query, for every net point, the arm with the largest inner product; arms that several ask for are queried once.
 3. Commit to the queried arm with the largest mean reward.
 
-If the features are of length at most 1 and rewards are without noise, that arm is 4 epsilon from the best: the net
-point theta' nearest to theta loses epsilon against theta, at both ends, and so does the model against the means. With
-noise of standard deviation sd every query is repeated ``ceil(2 sd^2 log(2 |net| / delta) / epsilon^2)`` times: each
-mean is then within epsilon, with probability 1 - delta for all, and the arm 6 epsilon from the best.
+If the features have norm at most 1 and rewards are without noise, that arm is 4 epsilon from the best: the net point
+theta' nearest to theta loses epsilon against theta, at both ends, and so does the model against the means. With noise
+of standard deviation sd every query is repeated ``ceil(2 sd^2 log(2 |net| / delta) / epsilon^2)`` times: each mean is
+then within epsilon, with probability 1 - delta for all, and the arm 6 epsilon from the best.
+
+Provenance: an independent construction with the guarantee stated in [1]. It has not been compared with the algorithm of
+[1].
 
 References:
     [1] Dong and Yang, "Does Sparsity Help in Learning Misspecified Linear Bandits?", ICML 2023.
@@ -55,13 +57,13 @@ def ball_net(dimension: int, epsilon: float) -> FloatArray:
 
 @register_agent("net_elimination", source="this project; setting and rate of Dong and Yang (2023)")
 class NetElimination(QueryAndCommit):
-    """Queries the best arm for every sparse parameter in a net, and commits to the best of these (derived here).
+    """Epsilon-net search (derived) for sparse misspecified linear bandits: queries arms, then commits.
 
-    It needs Gaussian noise, and fixed features of length at most 1 that all replications share.
+    It needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
 
     Args:
-        sparsity: Number s of features that matter.
-        epsilon: Misspecification, and fineness of the net.
+        sparsity: Number s of non-zero entries of the parameter.
+        epsilon: Misspecification level, and resolution of the net.
         delta: Largest probability that noise breaks the guarantee.
     """
 
@@ -74,11 +76,11 @@ class NetElimination(QueryAndCommit):
         features = fixed_features(problem)
         d = features.shape[1]
         if sparsity > d:
-            raise UnsupportedProblem(f"sparsity is {sparsity}, but there are only {d} features")
+            raise UnsupportedProblem(f"sparsity must be at most the number of features, {d}, got {sparsity}")
         upper = math.comb(d, sparsity) * (1.0 + 2.0 / epsilon) ** sparsity
         if upper > MOST_POINTS:
             raise UnsupportedProblem(
-                f"the net would have up to {upper:.3g} points, more than {MOST_POINTS:,}: raise epsilon"
+                f"the net would have up to {upper:.3g} points, more than {MOST_POINTS:,}: increase epsilon"
             )
         net = ball_net(sparsity, epsilon)
         self.net_size = math.comb(d, sparsity) * net.shape[0]

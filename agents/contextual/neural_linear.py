@@ -1,17 +1,17 @@
-"""Thompson sampling on the last layer of a neural network (Riquelme, Tucker and Snoek, 2018).
+"""NeuralLinear (Riquelme, Tucker and Snoek, 2018): Thompson sampling on the last layer of a neural network.
 
 The features of an arm go through a layer of hidden units, and `lin_ts` plays on these as if they were the features:
 
     units = max(0, W (x, 1))            reward = units' theta + noise
 
-So it learns means that are not linear in the features. It knows how sure it is of theta, but not of W. Whenever there
-are a tenth more observations, gradient descent improves W, and theta is regressed anew on the new units.
+So it learns means that are not linear in the features. It has a posterior over theta, but only a point estimate of W.
+Whenever there are a tenth more observations, gradient descent improves W, and theta is regressed anew on the new units.
 
 Differences from [1]: one hidden layer; the noise level is given, not learnt; normalised steps on single observations,
 not RMSProp on batches; the network is trained less and less often, and only the last observations count.
 
-With a small ``scale`` it may never find the rule in some replications: it then is sure of a wrong one. No regret bound
-is known.
+With a small ``scale`` its posterior may concentrate on a wrong model in some replications, and never recover. No regret
+bound is known.
 
 References:
     [1] Riquelme, Tucker and Snoek, "Deep Bayesian Bandits Showdown", ICLR 2018, Section 3, "NeuralLinear".
@@ -39,7 +39,7 @@ __all__ = ["NeuralLinear"]
 
 @register_agent("neural_linear", source="Riquelme, Tucker and Snoek (2018), Sect. 3")
 class NeuralLinear(NeuralPolicy):
-    """Thompson sampling on the hidden units of a neural network.
+    """NeuralLinear: linear Thompson sampling on the last hidden layer of a neural network.
 
     Args:
         scale: Noise level, as in ``lin_ts``: smaller values explore less.

@@ -1,22 +1,22 @@
-"""Neural UCB and neural Thompson sampling (Zhou, Li and Gu, 2020; Zhang, Zhou, Li and Gu, 2021).
+"""NeuralUCB and NeuralTS, for neural contextual bandits (Zhou, Li and Gu, 2020; Zhang, Zhou, Li and Gu, 2021).
 
-A neural network f with weights w predicts rewards. How sure it is of a prediction follows from its gradient
-g = df/dw, as if it were linear in its weights. With h hidden units, both play the arm with the largest
+A neural network f with weights w predicts rewards. The uncertainty of a prediction follows from its gradient g = df/dw,
+as if it were linear in its weights. With h hidden units, both play the arm with the largest
 
     f(x) + scale * width(x)                      neural UCB
     f(x) + scale * width(x) * z,  z ~ N(0, 1)    neural Thompson sampling
 
     width(x)^2 = ridge * g(x)' Z^-1 g(x) / h,    Z = ridge I + sum of g g' / h  over the arms that were played
 
-So they learn means that are not linear in the features, and know how sure they are of all weights. Of Z only the
+So they learn means that are not linear in the features, and model the uncertainty of all weights. Of Z only the
 diagonal is kept, as in the experiments of [1] and [2].
 
 Differences from both: one hidden layer. The network is trained less and less often, on the last observations only,
 with normalised steps that go on from the last weights; then rewards are regressed on the hidden units, which gives the
-outer weights. At first these are 0, so that it predicts 0, as theirs does. Where one vector of features goes with all
-arms, every arm has outer weights of its own, and all share the hidden units; [1] gives each arm a block of its own in a
-vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the full Z, do not hold for
-these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
+output weights. At first these are 0, so that it predicts 0, as theirs does. Where one vector of features goes with all
+arms, every arm has output weights of its own, and all share the hidden units; [1] gives each arm a block of its own in
+a vector that is K times as long. The regret bounds of [1] and [2], for very wide networks and the full Z, do not hold
+for these simplifications. The width of [1] has no factor ``ridge``, which is 1 by default.
 
 References:
     [1] Zhou, Li and Gu, "Neural Contextual Bandits with UCB-based Exploration", ICML 2020, Algorithm 1.
@@ -95,7 +95,7 @@ def narrow(network: Network, variance: Network, x: FloatArray, model: IntArray, 
 
 @register_agent("neural_ucb", source="Zhou, Li and Gu (2020), Alg. 1, with the diagonal of Z")
 class NeuralUCB(NeuralPolicy):
-    """Optimism from the gradient of a neural network.
+    """NeuralUCB: neural contextual bandits, with confidence widths from the network's gradient.
 
     Args:
         scale: Factor on the width: smaller values explore less. Default: the noise level, as in `lin_ts`. Set it if
@@ -141,7 +141,7 @@ class NeuralUCB(NeuralPolicy):
 
 @register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")
 class NeuralThompson(NeuralUCB):
-    """Thompson sampling from the gradient of a neural network."""
+    """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient."""
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
         """A draw for every arm, (K, B)."""

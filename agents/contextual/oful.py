@@ -7,14 +7,14 @@ Plays the arm with the largest
     beta = R sqrt(2 log(sqrt(det(V) / ridge^d) / delta)) + sqrt(ridge) S           (radius "determinant")
     beta = R sqrt(d log((1 + n L^2 / ridge) / delta)) + sqrt(ridge) S              (radius "closed", n rounds played)
 
-where the noise is R-sub-Gaussian, features are at most L long and the parameter at most S. With probability 1 - delta
+where the noise is R-sub-Gaussian, features have norm at most L and the parameter at most S. With probability 1 - delta
 the regret is at most
 
     4 sqrt(T G) max(1, sqrt(ridge) S + R sqrt(2 log(1 / delta) + G)),        G = d log(1 + T L^2 / (ridge d))
 
 (after [1], Theorem 3, for means in [-1, 1]). With one parameter per arm (``disjoint``) this is the same algorithm on
 features that are zero outside the block of the arm: V has one block per arm, det(V) is the product of theirs, d becomes
-d K, and S the length of all parameters together, sqrt(K) times that of each.
+d K, and S the norm of all parameters together, sqrt(K) times that of each.
 
 References:
     [1] Abbasi-Yadkori, Pal and Szepesvari, "Improved Algorithms for Linear Stochastic Bandits", NeurIPS 2011, Figure 1,
@@ -42,14 +42,14 @@ __all__ = ["OFUL"]
 
 @register_agent("oful", source="Abbasi-Yadkori, Pal and Szepesvari (2011), Fig. 1")
 class OFUL(LinearPolicy):
-    """Optimism in the face of uncertainty for linear bandits.
+    """OFUL: optimism in the face of uncertainty for linear bandits, with a confidence ellipsoid.
 
     Args:
-        delta: Probability that the ellipsoid ever misses the parameter.
-        parameter_norm: S, the length of the parameter (of each arm's, if disjoint). Default: the environment's value,
-            or 1, or the largest size of a reward if that is less.
-        radius: Beta from the "determinant", or the looser "closed" form.
-        feature_norm: L, the length of the features, for the closed form. Default: the environment's value.
+        delta: Probability that the confidence ellipsoid ever misses the parameter.
+        parameter_norm: S, the norm of the parameter (of each arm's, if disjoint). Default: the environment's value, or
+            1, or the largest absolute reward if that is less.
+        radius: Confidence radius beta: from the "determinant", or the looser "closed" form.
+        feature_norm: L, the norm of the features, for the closed form. Default: the environment's value.
     """
 
     def __init__(
@@ -66,7 +66,7 @@ class OFUL(LinearPolicy):
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         if feature_norm is not None and radius != "closed":
-            raise ValueError(f"feature_norm is of use with radius='closed' alone, got radius='{radius}': leave it out")
+            raise ValueError(f"feature_norm needs radius='closed', got radius='{radius}': remove feature_norm")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
         self.scale = noise.level

@@ -66,11 +66,12 @@ def inverse_gap_weights(
 
 @register_agent("squarecb", source="Foster and Rakhlin (2020), Alg. 1")
 class SquareCB(LinearPolicy):
-    """Play with probabilities inversely proportional to the predicted gaps.
+    """SquareCB: contextual bandits by inverse gap weighting of a regression oracle's predictions.
 
     Args:
         gamma: Learning rate. Default: ``sqrt(K T / (Reg + R^2 log(2 / delta)))``.
-        regression_regret: Reg. Default: ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``.
+        regression_regret: Regret bound Reg of the regression oracle. Default:
+            ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``.
         delta: Probability that the bound of [1] fails.
     """
 

@@ -1,1 +1,1 @@
-"""Agents that learn from which of two options is preferred."""
+"""Dueling bandits: the feedback is a preference between two options, not a reward for one."""

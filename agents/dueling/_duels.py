@@ -1,4 +1,4 @@
-"""Shared by agents that learn from duels: how often each option was preferred to each other one.
+"""Base of dueling-bandit agents: the counts of pairwise wins.
 
 An arm is a pair of options: arm ``i N + j`` compares option i with option j.
 """
@@ -48,7 +48,7 @@ def against(won: float, lost: float) -> float:
 
 
 class Duellist:
-    """Counts who wins.
+    """Counts the wins of each option against each other one.
 
     Attributes:
         n_options: Number of options N.
@@ -63,10 +63,12 @@ class Duellist:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.n_options is None or problem.n_arms != problem.n_options**2:
             raise UnsupportedProblem(
-                "needs an arm for each pair of options, n_arms = n_options^2: play the environment duels"
+                "needs an arm for each pair of options, n_arms = n_options^2: use the environment duels"
             )
         if problem.episode is not None:
-            raise UnsupportedProblem("compares options, and here people compare whole episodes: play preference_psrl")
+            raise UnsupportedProblem(
+                "needs preferences between options, got preferences between episodes: use preference_psrl"
+            )
         self.n_options = n = problem.n_options
         self.wins = np.zeros((streams.size, n, n)).transpose(1, 2, 0)
         self._action = np.zeros(streams.size, dtype=np.int64)

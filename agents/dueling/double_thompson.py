@@ -2,8 +2,8 @@
 
 Of the options that may beat the most others (``won / n + sqrt(alpha log(t) / n) > 1/2``), the champion is the one that
 beats the most in a sample of the posterior, Beta(1 + won, 1 + lost) for each pair. Among the options that do not
-certainly beat the champion (``won / n - sqrt(alpha log(t) / n) <= 1/2``), the challenger has the largest chance to beat
-it in a second sample. The champion itself is one of them, with a chance of 1/2.
+certainly beat the champion (``won / n - sqrt(alpha log(t) / n) <= 1/2``), the challenger has the largest probability of
+beating it in a second sample. The champion itself is one of them, with a probability of 1/2.
 
 References:
     [1] Wu and Liu, "Double Thompson Sampling for Dueling Bandits", NeurIPS 2016.
@@ -75,7 +75,7 @@ def choose_challenger(
 
 @register_agent("double_thompson", source="Wu and Liu (2016), Alg. 1")
 class DoubleThompson(Duellist):
-    """Learns from duels, by Thompson sampling.
+    """Double Thompson sampling (D-TS) for dueling bandits.
 
     Args:
         alpha: Weight of the bonus in the bounds that exclude options; the proofs need more than 0.5.

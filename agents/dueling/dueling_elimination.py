@@ -1,4 +1,4 @@
-"""Find the option preferred to all others, with a given confidence: drop clear losers until one option is left.
+"""Fixed-confidence identification of the Condorcet winner: eliminate clear losers until one option is left.
 
 For each pair, imagine a bet against a fair coin: before each duel, the share ``(won + 1) / (n + 2)`` of the money
 goes on the first option, and the rest on the second (Laplace's rule). After n duels there is M times as much:
@@ -109,13 +109,13 @@ def bet(
 
 @register_agent("dueling_elimination", source="derived: a bet by Laplace's rule; Ville's inequality")
 class DuelingElimination(Duellist):
-    """Finds the option that is preferred to all others, and stops.
+    """Dueling elimination: identifies the Condorcet winner with fixed confidence, and stops.
 
-    The answer is the arm that compares this option with itself. A reward of 0.5 says that two options are equally good;
-    the proof is for votes without such ties. If there is no Condorcet winner, it still names an option.
+    The recommendation is the arm that compares this option with itself. A reward of 0.5 says that two options are
+    equally good; the proof is for votes without such ties. If there is no Condorcet winner, it still names an option.
 
     Args:
-        delta: Largest probability of a wrong answer.
+        delta: Largest probability of a wrong recommendation.
         compare: "leader" compares the leading option with the others, "all" compares all pairs in turn.
 
     Attributes:

@@ -89,7 +89,7 @@ def take_turns(
 
 @register_agent("rmed1", source="Komiyama et al. (2015), Alg. 1 and 2")
 class RMED1(Duellist):
-    """Learns from duels, by the evidence against each option.
+    """RMED1: relative minimum empirical divergence for dueling bandits.
 
     Args:
         c: Weight of the constant in the limit on the evidence; [1] uses 0.3.

@@ -1,4 +1,4 @@
-"""Relative upper confidence bounds (Zoghi et al., 2014): compare the likely best option with the one that may beat it.
+"""RUCB, relative upper confidence bounds (Zoghi et al., 2014): duel a likely winner with its strongest challenger.
 
 An option is a candidate if it may win half of its duels with each of the others:
 
@@ -72,7 +72,7 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
 
 @register_agent("rucb", source="Zoghi et al. (2014), Alg. 1")
 class RUCB(Duellist):
-    """Learns from duels, by upper confidence bounds.
+    """RUCB: relative upper confidence bounds for dueling bandits.
 
     Args:
         alpha: Weight of the bonus; the proofs need more than 0.5.

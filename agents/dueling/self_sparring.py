@@ -41,7 +41,7 @@ def count_all(
 
 @register_agent("self_sparring", source="Sui et al. (2017), IndSelfSparring")
 class SelfSparring(Duellist):
-    """Learns from duels, as if each option won equally often against any other.
+    """Self-sparring for dueling bandits: two Thompson samples of each option's overall win rate.
 
     Args:
         rate: Weight of a duel: with less than 1, the agent explores longer.

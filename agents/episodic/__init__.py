@@ -1,1 +1,1 @@
-"""Agents that plan ahead, where an action changes the state."""
+"""Episodic reinforcement learning: agents for tabular MDPs, where an action changes the state."""

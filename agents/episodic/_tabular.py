@@ -1,4 +1,4 @@
-"""What agents with a model share: they count what happened in each state, and plan when an episode begins.
+"""Base of model-based tabular agents: counts of rewards and transitions, and planning at the start of an episode.
 
 The next state is seen one round later, so that `update` counts the move that led to the state of this round.
 """
@@ -26,7 +26,7 @@ def states_of(problem: Problem) -> tuple[int, int]:
         UnsupportedProblem: There are none.
     """
     if problem.episode is None or not isinstance(problem.context, Context):
-        raise UnsupportedProblem("plans ahead, and here no action changes what comes next: play it on river_swim")
+        raise UnsupportedProblem("needs an episodic environment with states: use one such as river_swim")
     return problem.context.n_features, problem.episode
 
 

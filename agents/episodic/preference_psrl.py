@@ -1,6 +1,6 @@
-"""Posterior sampling for reinforcement learning from preferences: it hears which of two episodes was better.
+"""Posterior sampling for preference-based reinforcement learning: the feedback compares two episodes.
 
-For each episode of a pair, draw a process from the posterior and follow its best policy:
+For each episode of a pair, draw an MDP from the posterior and follow its best policy:
 
     theta             ~ N(m, A^-1)     reward of each state and action
     transitions[s, a] ~ Dirichlet(1 + how often each state came next)
@@ -14,9 +14,10 @@ With x the visits of the first episode minus those of the second, (S K,), a vote
 The rule is that of Wu and Sun (2023), in the form for few states. Two simpler ones are the controls: ask in the
 ``first`` episodes only, or in a ``share`` of them, drawn at random.
 
+Provenance: the rule is written from memory. Only the abstract of the paper could be read.
+
 References:
     Wu and Sun, "Making RL with Preference-based Feedback Efficient via Randomization", arXiv:2310.14554 (2023), PR-TS.
-        From memory: only its abstract could be read.
 """
 
 from __future__ import annotations
@@ -41,14 +42,14 @@ STEPS, FAR = 8, 2.0  # of Newton's method; a longer one than so many log odds ca
 
 @register_agent("preference_psrl", source="Wu and Sun (2023), PR-TS")
 class PreferencePSRL:
-    """Plans as if a random draw from its beliefs were true, and asks which of two episodes was better.
+    """Preference-based PSRL: posterior sampling that learns from queried comparisons of two episodes.
 
-    It asks if all three rules allow it.
+    It queries a preference only if all three rules below allow it.
 
     Args:
-        epsilon: How far two draws from its beliefs must disagree about the episodes, in log odds.
-        first: Ask in so many episodes, and then no more; None sets no limit.
-        share: Probability to ask.
+        epsilon: Query only if two posterior samples disagree about the episodes by more than this, in log odds.
+        first: Query only in this many episodes at the start; None sets no limit.
+        share: Probability of a query.
     """
 
     learns_from = ("preference",)
@@ -60,7 +61,7 @@ class PreferencePSRL:
         check_at_least("first", first, 0, "it is a number of episodes")
         check_within("share", share, "[0, 1]", "it is a probability")
         if problem.episode is None or problem.n_options is None:
-            raise UnsupportedProblem("compares episodes: play it on preferred_episodes")
+            raise UnsupportedProblem("needs preferences between episodes: use the environment preferred_episodes")
         pairs, rounds = states_of(problem)
         self.epsilon, self.first, self.share, self._stream = epsilon, first, share, streams.agent
         self._n_states, self._n_arms, self._ends = round(pairs**0.5), problem.n_options, rounds - 1

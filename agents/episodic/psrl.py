@@ -1,6 +1,7 @@
 """Posterior sampling for reinforcement learning (Strens, 2000; Osband, Russo and Van Roy, 2013).
 
-Thompson sampling of whole processes. At the start of an episode, draw one process from the posterior,
+Thompson sampling of whole Markov decision processes (MDPs). At the start of an episode, draw one MDP from the
+posterior,
 
     rewards[s, a]     ~ Beta(1 + sum of rewards, 1 + visits - sum of rewards)
     transitions[s, a] ~ Dirichlet(prior + how often each state came next)
@@ -27,10 +28,10 @@ __all__ = ["PSRL"]
 
 @register_agent("psrl", source="Osband, Russo and Van Roy (2013), Alg. 1")
 class PSRL(Planner):
-    """Follows the best policy of a process drawn from the posterior, for rewards in [0, 1].
+    """PSRL: posterior sampling for reinforcement learning in tabular MDPs; rewards in [0, 1].
 
     Args:
-        prior: Prior count of each next state, at least 0.01.
+        prior: Dirichlet prior count of each next state, at least 0.01.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, prior: float = 1.0) -> None:

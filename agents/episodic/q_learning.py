@@ -53,7 +53,7 @@ def learn(
 
 @register_agent("q_learning", source="Jin et al. (2018), Alg. 1")
 class QLearning(ScorePolicy):
-    """Learns the value of every action in every state, without a model.
+    """Q-learning with a UCB bonus or epsilon-greedy exploration: model-free tabular RL.
 
     Args:
         c: Weight of the bonus, at least 0. On `river_swim`, 0.0001 is better. If rewards are noisy, that is too small:

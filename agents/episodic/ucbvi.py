@@ -10,8 +10,9 @@ the last round to the first:
 and play the largest. An action that was never played is worth H. With c = 7, as in [1], the bonus exceeds H for the
 first 10,000 plays of every action, and the agent learns nothing before: `ucbvi_practical` learns much sooner.
 
-Differences from [1]: rewards are not known beforehand, but estimated, and the bonus leaves out their error. Nobody sees
-what follows the last round of an episode: an action that was played only there keeps its old value in earlier rounds.
+Differences from [1]: rewards are not known beforehand, but estimated, and the bonus leaves out their error. The state
+after the last round of an episode is not observed: an action that was played only there keeps its old value in earlier
+rounds.
 
 References:
     [1] Azar, Osband and Munos, "Minimax Regret Bounds for Reinforcement Learning", ICML 2017, Algorithms 1 to 3.
@@ -69,7 +70,7 @@ def lower_values(
 
 @register_agent("ucbvi", source="Azar, Osband and Munos (2017), Alg. 1 to 3", version=2)
 class UCBVI(Planner):
-    """Plans with the observed means plus the bonus of the proof, for rewards in [0, 1].
+    """UCBVI: optimistic value iteration with the exploration bonus of the proof; rewards in [0, 1].
 
     If the horizon is unknown, T is the number of rounds so far.
 

@@ -1,13 +1,13 @@
 """UCBVI (Azar, Osband and Munos, 2017) with a smaller bonus, which learns much sooner.
 
-At the start of an episode, find the best policy of the process that was seen on average, where every action gets a
-bonus for what is not known of it:
+At the start of an episode, find the best policy of the empirical MDP, where every action gets an exploration bonus:
 
     value[s, a] = min(left, mean reward + sum of mean transitions * values of the next states + c left sqrt(log(t) / n))
 
 ``left`` counts the rounds of the episode from this one on, and n the plays of the action in this state. Without any,
-the value is ``left``. Nobody sees what follows the last round of an episode: if an action was played only there, each
-later round counts as worth 1. The bonus is ours, that of UCB1 for each round that is left; `ucbvi` has that of [1].
+the value is ``left``. The state after the last round of an episode is not observed: if an action was played only there,
+each later round counts as worth 1. The bonus is ours, that of UCB1 for each round that is left; `ucbvi` has that of
+[1].
 
 References:
     [1] Azar, Osband and Munos, "Minimax Regret Bounds for Reinforcement Learning", ICML 2017, Algorithms 1 and 3.
@@ -32,7 +32,7 @@ __all__ = ["PracticalUCBVI"]
 
 @register_agent("ucbvi_practical", source="Azar, Osband and Munos (2017), Alg. 1; bonus of this project")
 class PracticalUCBVI(Planner):
-    """Plans with the observed means plus an exploration bonus, for rewards in [0, 1].
+    """UCBVI with a smaller exploration bonus, which learns much sooner; rewards in [0, 1].
 
     Args:
         c: Weight of the bonus, at least 0. 0.01 is better on `river_swim`, and too little where rewards are noisy:

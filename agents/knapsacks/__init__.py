@@ -1,1 +1,1 @@
-"""Agents that spend a budget until the last round."""
+"""Bandits with knapsacks: every pull consumes limited resources, and the budget must last until the horizon."""

@@ -1,4 +1,4 @@
-"""Shared by agents that spend a budget: what the arms brought and cost, and what is left.
+"""Base of agents for bandits with knapsacks: rewards, costs, the remaining budget, and confidence radii.
 
 With C = c log(t + 1), and v the mean of n numbers in [0, 1], the true mean lies within
 
@@ -24,7 +24,7 @@ __all__ = ["BudgetPolicy"]
 
 
 class BudgetPolicy:
-    """Counts what arms bring and cost. The last of them skips the round, and of that there is nothing to learn.
+    """Records each arm's rewards and costs. The last arm is the null arm: it skips the round, and is not learnt.
 
     Attributes:
         pulls: How often each arm was played, (K, B).
@@ -38,11 +38,11 @@ class BudgetPolicy:
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.budgets is None:
-            raise UnsupportedProblem("spends a budget, and here is none: play ucb1")
+            raise UnsupportedProblem("needs an environment with a budget, such as 'budget': without one, use ucb1")
         low, self._most = reward_interval(problem)
         if low < 0:
-            raise UnsupportedProblem(f"needs rewards of at least 0, got some from {low:g} on")
-        self._horizon = known_horizon(problem, "to make its budget last", "set it")
+            raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")
+        self._horizon = known_horizon(problem, "to pace its budget", "set a horizon")
         self._budgets = problem.budgets[:, None]
         self._stream, self._lane = streams.agent, np.arange(streams.size)
         self.pulls, self.paid = np.zeros((2, problem.n_arms, streams.size))

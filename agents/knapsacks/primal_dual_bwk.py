@@ -1,19 +1,21 @@
-"""PrimalDualBwK (Badanidiyuru, Kleinberg and Slivkins, 2013): most reward for the money, at prices that are learnt.
+"""PrimalDualBwK (Badanidiyuru, Kleinberg and Slivkins, 2013): the best reward-to-cost ratio at learnt prices.
 
 Every resource has a price v, and so has time, of which each round costs B / T. All prices are 1 at first. Plays the arm
 with the largest
 
-    most that it can pay / sum over j of v[j] * least that it costs[j]
+    upper bound on its reward / sum over j of v[j] * lower bound on its cost[j]
 
-and then multiplies v[j] by ``(1 + e)^cost[j]``, where cost is the least cost of the arm played, and
+and then multiplies v[j] by ``(1 + e)^cost[j]``, where cost is the lower bound on the cost of the arm played, and
 ``e = sqrt(log(D + 1) / B)``. Budgets that differ are brought to the smallest, B, by a change of units. Each arm is
-played once at first. How wide the bounds are is in ``_budgets.py``.
+played once at first. The confidence bounds are in ``_budgets.py``.
+
+Provenance: the formulas are from the public program [2], not from the text of [1]. The program [3] has the same ones,
+except for a constant C in the bounds.
 
 References:
     [1] Badanidiyuru, Kleinberg and Slivkins, "Bandits with Knapsacks", FOCS 2013.
-    [2] SASUKE40/MAB, src/settings/knapsack.js, a public program: the formulas are from there, not from [1].
-    [3] PrimalDualBwK in https://github.com/lzt68/Online-Learning-Implementation has the same ones, but for a constant
-        C in the bounds.
+    [2] SASUKE40/MAB, src/settings/knapsack.js, a public program.
+    [3] PrimalDualBwK in https://github.com/lzt68/Online-Learning-Implementation.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ __all__ = ["PrimalDualBwK"]
 
 @register_agent("primal_dual_bwk", source="Badanidiyuru et al. (2013)")
 class PrimalDualBwK(BudgetPolicy):
-    """The most for the money, at prices that rise with use.
+    """PrimalDualBwK: bandits with knapsacks, by multiplicative updates of resource prices.
 
     Args:
         c: Exploration constant; 0.5 is that of [2].

@@ -1,12 +1,14 @@
-"""UCB for bandits with knapsacks (Agrawal and Devanur, 2014): the best plan for an optimist.
+"""UCB for bandits with knapsacks (Agrawal and Devanur, 2014): a linear program on optimistic estimates.
 
-Takes for each arm the most that it can be expected to pay, and the least that it can be expected to cost, and plays an
-arm of the plan that would then bring most and last until the horizon. Each arm is played once at first. How wide the
-bounds are is in ``_budgets.py``.
+Takes an upper confidence bound on each arm's reward, and lower confidence bounds on its costs. It draws an arm from the
+distribution that would then earn most while the budget lasts until the horizon. Each arm is played once at first. The
+confidence bounds are in ``_budgets.py``.
+
+Provenance: the formulas are from the public program [2], not from the text of [1].
 
 References:
     [1] Agrawal and Devanur, "Bandits with Concave Rewards and Convex Knapsacks", EC 2014.
-    [2] SASUKE40/MAB, src/settings/knapsack.js, a public program: the formulas are from there, not from [1].
+    [2] SASUKE40/MAB, src/settings/knapsack.js, a public program.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ __all__ = ["UCBBwK"]
 
 @register_agent("ucb_bwk", source="Agrawal and Devanur (2014)")
 class UCBBwK(BudgetPolicy):
-    """Optimism that makes its budget last.
+    """UCB for bandits with knapsacks: solves a linear program on optimistic rewards and costs.
 
     Args:
         c: Exploration constant; 0.5 is that of [2].

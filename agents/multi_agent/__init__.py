@@ -1,1 +1,1 @@
-"""Agents that play all learners of a population, which exchange messages."""
+"""Decentralised multi-agent bandits: learners cooperate by gossip, or collide on shared arms (multi-player)."""

@@ -1,9 +1,9 @@
-"""What gossiping agents share: phases, recommendations, and the slots of an active list that change.
+"""Base of gossip agents: phases, arm recommendations, and updates of each learner's active set.
 
-A list has S sticky slots and then dynamic ones. During a phase every learner plays UCB on its list. At the end of
-phase j, round ``ceil(j^beta)``, it recommends the arm that it played most in the phase, keeps the most played of its
-dynamic arms in the first dynamic slot, and asks a partner, whose recommendation takes a later slot unless the list has
-that arm already. Statistics of an arm that leaves a list are kept for its return.
+A learner's active set is a list that has S sticky slots and then dynamic ones. During a phase every learner plays UCB
+on its list. At the end of phase j, round ``ceil(j^beta)``, it recommends the arm that it played most in the phase,
+keeps the most played of its dynamic arms in the first dynamic slot, and asks a partner, whose recommendation takes a
+later slot unless the list has that arm already. Statistics of an arm that leaves a list are kept for its return.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ def phase_end(phase: int, beta: float) -> int:
 
 
 class Slots(NamedTuple):
-    """What a list has in its slots, each (N, A, B): ``before`` is the pulls at the start of the phase."""
+    """Contents of the active sets' slots, each (N, A, B): ``before`` is the pulls at the start of the phase."""
 
     pulls: FloatArray
     before: FloatArray
@@ -104,13 +104,13 @@ def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: Float
 
 
 class Gossip(ActiveArms):
-    """Every learner plays UCB on a short list of arms, which gossip renews at the end of each phase.
+    """Every learner plays UCB on a small active set of arms, which gossip updates at the end of each phase.
 
     Args:
         alpha: Exploration constant; the guarantee needs more than 3.
         beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
-        sticky: How sticky sets are assigned: "oracle" (covers every bandit), "random", or "global" (does not cover
-            every bandit).
+        sticky: Assignment of sticky sets, the arms that a learner never drops: "oracle" (covers every bandit),
+            "random", or "global" (does not cover every bandit).
         sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
         gamma: Largest probability that "random" sets miss a bandit's best arm.
 
@@ -118,7 +118,7 @@ class Gossip(ActiveArms):
         n_sticky: Slots that never change, S.
         n_dynamic: Slots that gossip fills.
         offers: What each learner recommends, the arm it played most in its last completed phase, shape (N, B).
-        remarks: What a user should know before this agent plays.
+        remarks: Warnings that are shown before the run.
     """
 
     n_dynamic = 2
@@ -145,7 +145,7 @@ class Gossip(ActiveArms):
         if sticky == "random":
             miss = miss_probability(design, problem.n_arms, self.n_sticky)
             self.remarks.append(
-                f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is with none of its learners, "
+                f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
                 f"with probability at most {miss:.6g}"
             )
         self._random_sets = sticky == "random"

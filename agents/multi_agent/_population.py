@@ -1,4 +1,4 @@
-"""What agents for populations share: UCB of every learner over its own list of active arms.
+"""Base of multi-agent algorithms: each learner plays UCB on its own active set of arms.
 
 Learner i keeps statistics of its own plays only, in slots: slot s holds arm ``arms[i, s]``. It plays the slot with
 the largest
@@ -183,25 +183,29 @@ class ActiveArms(Family):
 
 
 def required(value: T | None, name: str) -> T:
-    """A field of the problem that an agent for populations needs.
+    """A field of the problem that a multi-agent algorithm needs.
 
     Raises:
         UnsupportedProblem: It is None.
     """
     if value is None:
-        raise UnsupportedProblem(f"plays a population, and the problem has no {name}: play it on collaborative")
+        raise UnsupportedProblem(
+            f"needs a multi-agent environment, got a problem without {name}: use the environment collaborative"
+        )
     return value
 
 
 def players_who_collide(problem: Problem) -> int:
-    """How many players there are, who get nothing where they meet, and cannot talk.
+    """The number of players of a multi-player bandit, where collisions pay nothing and there are no messages.
 
     Raises:
-        UnsupportedProblem: Nobody plays at the same time, or the others do not disturb.
+        UnsupportedProblem: The problem is not multi-agent, or has no collisions.
     """
     n_players = required(problem.n_learners, "n_learners")
     if problem.network is not None:
-        raise UnsupportedProblem("is for players who collide, and these do not: play gosine, or this on channels")
+        raise UnsupportedProblem(
+            "needs a multi-player environment with collisions, such as channels: without collisions, use gosine"
+        )
     return n_players
 
 
@@ -214,5 +218,5 @@ def reward_width(problem: Problem) -> float:
     if problem.noise_sd is not None:
         return 2.0 * float(problem.noise_sd.max())
     if problem.reward_range is None:
-        raise UnsupportedProblem("needs bounded rewards, or Gaussian ones of known noise")
+        raise UnsupportedProblem("needs bounded rewards or Gaussian rewards of known noise, got neither")
     return problem.reward_range[1] - problem.reward_range[0]

@@ -1,11 +1,11 @@
-"""Sticky sets: the arms that each learner keeps for good, handed out by the designer of a population.
+"""Sticky sets: the arms that each learner never drops, assigned before the run.
 
 - "oracle": the learners of a bandit, ranked q = 0, 1, .., get consecutive blocks of ``S = ceil(K / N_m)`` arms, N_m
-  learners in the smallest group: every arm is with some learner of every bandit, for certain.
-- "random": independent uniform subsets of ``S = ceil(K / N_m * log(M / gamma))`` arms: some bandit's best arm is with
-  nobody of the bandit with probability at most ``sum over m of (1 - S / K)^N_m``, which is at most gamma.
+  learners in the smallest group: every arm is certain to be held by some learner of every bandit.
+- "random": independent uniform subsets of ``S = ceil(K / N_m * log(M / gamma))`` arms: some bandit's best arm is held
+  by none of its learners with probability at most ``sum over m of (1 - S / K)^N_m``, which is at most gamma.
 - "global": blocks of ``S = ceil(K / N)`` arms over all learners, whatever they learn. Right for one bandit; with
-  several, most best arms are with a learner of another bandit, so it is a control that should fail.
+  several, most best arms are held by a learner of another bandit, so it is a control that should fail.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""One UCB(alpha) per bandit, which plays for all its learners and sees all their rewards: a reference, no gossip.
+"""Centralised UCB(alpha): one controller per bandit plays for all its learners and sees all their rewards.
 
 Each bandit has one table of pulls and means, which all its learners share. In every round all of them choose with the
 table as of the round's start, and so play the same arm, the first of equals; with ``stagger`` they play in turn, in the
-order of learners, and each sees what those before it were paid. Regret per bandit is O(sum of alpha / gap * log T),
+order of learners, and each sees the rewards of those before it. Regret per bandit is O(sum of alpha / gap * log T),
 whatever the number of its learners, plus a cost of acting at the same time.
 
 References:
@@ -32,7 +32,7 @@ __all__ = ["CentralisedUCB"]
 
 @register_agent("centralised_ucb", source="this project; UCB of Audibert, Munos and Szepesvari (2009)")
 class CentralisedUCB:
-    """One UCB per bandit on the rewards of all its learners: a reference that shares everything.
+    """Centralised UCB: one UCB per bandit on the rewards of all its learners; a baseline without gossip.
 
     Args:
         alpha: Exploration constant.

@@ -1,9 +1,9 @@
-"""Learners tell all learners of their bandit every arm and reward: the best that messages of any size could do.
+"""Full communication: each learner sends every arm and reward to all learners of its bandit.
 
-The same play as `centralised_ucb`, but counted as the messages that it takes among learners: in every round each
-learner hears from each other learner of its bandit an arm's number and a reward (a bit for rewards of 0 or 1, else 64).
-No fault of the network touches it. It is an upper reference, not an algorithm for the setting: learners there do not
-know who shares their bandit.
+It plays as `centralised_ucb` does, and counts the communication cost: in every round each learner receives from each
+other learner of its bandit an arm's number and a reward (a bit for rewards of 0 or 1, else 64). Network faults do not
+affect it. It is a baseline for the best that messages of any size could do, not an algorithm for the setting: learners
+there do not know who shares their bandit.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023
@@ -24,7 +24,7 @@ __all__ = ["FullSharing"]
 
 @register_agent("full_sharing", source="this project; UCB of Audibert, Munos and Szepesvari (2009)")
 class FullSharing(CentralisedUCB):
-    """Every learner plays UCB on the rewards of all learners of its bandit, which they send: an upper reference.
+    """Full-communication baseline: each learner plays UCB on the rewards of all learners of its bandit.
 
     Args:
         alpha: Exploration constant.

@@ -11,7 +11,7 @@ Constants and ties (the first in the list) are those of the authors' code. There
 so that one may ask another whose list has changed already: ``sequential`` does the same. That changes nothing, because
 the arm played most is never the one that is dropped; by default all recommend before any list changes. With one
 bandit, regret of each learner is at most the sum of ``4 alpha / gap`` over its S + 2 arms, times log T, plus a
-constant. With several bandits most best arms stay with learners of other bandits: play `gosine_context_unaware`.
+constant. With several bandits most best arms stay with learners of other bandits: use `gosine_context_unaware`.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent
@@ -33,7 +33,7 @@ __all__ = ["Gosine"]
 
 @register_agent("gosine", source="Chawla et al. (2020), Alg. 1")
 class Gosine(Gossip):
-    """GosInE: gossip of arms among learners of one bandit.
+    """GosInE (gossiping insert-eliminate): decentralised learners of one bandit recommend arms by gossip.
 
     Args:
         alpha: Exploration constant; 4 in the authors' code.

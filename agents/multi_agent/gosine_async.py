@@ -45,7 +45,7 @@ def next_phase(key: Key, t: int, shortest: IntArray, longest: IntArray, phase: I
 
 @register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant")
 class GosineAsync(Gossip):
-    """Asynchronous GosInE: learners end their phases at random times.
+    """Asynchronous GosInE: gossip among learners whose phases have random lengths.
 
     Args:
         alpha: Exploration constant; 4 in the authors' code.

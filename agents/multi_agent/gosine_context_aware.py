@@ -1,17 +1,19 @@
-"""Gossip where each learner knows r - 1 others of its bandit, its peers (derived from GosInE).
+"""Partially context-aware gossip: each learner knows r - 1 peers that learn the same bandit (derived from GosInE).
 
-Groups of r learners of one bandit know each other. A list has S sticky arms and three more: U, L, and B for what
-peers tell. At the end of phase j, round ceil(j^beta):
+A learner's context is the bandit that it learns. Groups of r learners of one bandit know each other. An active set has
+S sticky arms and three more: U, L, and B for the recommendations of peers. At the end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
     2. the arm played most among U, L and B becomes U; the others keep their slots;
     3. each learner asks a random partner. A peer's reply comes to the learner itself; any other goes to the member of
-       its group of rank ``arm mod r``, so that a foreign best arm is tried by one member of the group only;
+       its group of rank ``arm mod r``, so that another bandit's best arm is tried by one member of the group only;
     4. each learner asks a random peer, whose recommendation replaces B unless the learner has it;
     5. of the replies of step 3 that reached it, each learner takes one at random, which replaces L unless it has it.
 
 It aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle arm more.
-How the paper's algorithm shares arms among peers was not at hand, so steps 2 to 5 are this project's derivation.
+
+Provenance: steps 2 to 5 are this project's derivation. They have not been compared with the way in which the algorithm
+of [1] shares arms among peers.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -57,10 +59,10 @@ def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntAr
 
 @register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)")
 class GosineContextAware(Gossip):
-    """Gossip across bandits in groups of peers who know that they share one (derived).
+    """Context-aware GosInE (derived): gossip where each learner knows r - 1 peers of its own bandit.
 
     Args:
-        r: Number of learners in a group, or all learners of a bandit if it has fewer.
+        r: Size of a peer group, or all learners of a bandit if it has fewer.
     """
 
     n_dynamic = 3
@@ -68,7 +70,7 @@ class GosineContextAware(Gossip):
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
         design = required(problem.design, "design")
         most = int(design.group_size.max())
-        check_at_least("r", r, 1, "1 is a learner alone")
+        check_at_least("r", r, 1, "it is the size of a peer group")
         super().__init__(problem, streams, **shared)
         fewest = int(design.group_size.min())
         if r > most:

@@ -1,6 +1,7 @@
-"""Gossip among learners of different bandits who do not know which others share theirs (derived from GosInE).
+"""Context-unaware gossip for heterogeneous multi-agent bandits (derived from GosInE).
 
-Every learner plays UCB(alpha) on S sticky arms and two more, U and L. At the end of phase j, round ceil(j^beta):
+A learner's context is the bandit that it learns; no learner knows which others share its own. Every learner plays
+UCB(alpha) on S sticky arms and two more, U and L. At the end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
     2. if L was played more often than U they swap slots: the winner of the two stays;
@@ -10,8 +11,8 @@ Once a bandit's best arm reaches one of its learners it wins its phases, becomes
 through the other bandits' best arms. Per learner regret is at most the sum of ``4 alpha / gap`` over the sticky arms
 and the bandits' best arms, times log T, plus a constant for the time the arms take to spread.
 
-The paper states a method based on GosInE for this setting; its details were not at hand, so this algorithm and its
-guarantee are this project's derivation.
+Provenance: this algorithm and its guarantee are this project's derivation. They have not been compared with the details
+of the GosInE-based method that [1] states for this setting.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -28,4 +29,4 @@ __all__ = ["GosineContextUnaware"]
 
 @register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)")
 class GosineContextUnaware(Gossip):
-    """Gossip across bandits without contexts, GosInE for several bandits (derived)."""
+    """Context-unaware GosInE (derived): gossip among learners of several, heterogeneous bandits."""

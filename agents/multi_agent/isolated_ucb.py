@@ -1,10 +1,10 @@
-"""Learners that never communicate: each plays UCB(alpha) on all K arms.
+"""Independent UCB: each learner plays UCB(alpha) on all K arms, without communication.
 
-Among players who collide, this is "selfish UCB" with ``alpha=2`` and ``tie="random"`` [2]: if all broke ties alike,
-they would meet in every round.
+In multi-player bandits with collisions, this is "selfish UCB" with ``alpha=2`` and ``tie="random"`` [2]: if all broke
+ties alike, they would collide in every round.
 
-The comparator of a single learner: regret of each is at most ``sum of 4 alpha / gap * log T`` plus a constant, and the
-group's N times that, however many share a bandit.
+It is the no-communication baseline: the regret of each learner is at most ``sum of 4 alpha / gap * log T`` plus a
+constant, and the group's N times that, however many share a bandit.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent
@@ -31,7 +31,7 @@ __all__ = ["IsolatedUCB"]
 
 @register_agent("isolated_ucb", source="Chawla et al. (2020), Sect. 6")
 class IsolatedUCB(ActiveArms):
-    """UCB of every learner on all arms, without communication.
+    """Independent UCB: the no-communication baseline; selfish UCB in multi-player bandits.
 
     Args:
         alpha: Exploration constant; 4 is that of [1].

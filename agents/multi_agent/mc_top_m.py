@@ -1,11 +1,11 @@
-"""MCTopM (Besson and Kaufmann, 2018): musical chairs on the arms that look best.
+"""MCTopM (Besson and Kaufmann, 2018): musical chairs on the estimated best arms, for multi-player bandits.
 
-Each player knows how many there are, N, and keeps the KL-UCB indices of the arms, from rounds in which it met nobody.
-It begins on a random arm. Then, in every round:
+Each player knows the number of players N, and keeps the KL-UCB indices of the arms, from its rounds without a
+collision. It begins on a random arm. Then, in every round:
 
 - if its arm is no longer among the N with the largest indices, it moves to one of these whose index was at most that of
   its arm in the round before;
-- else, if it has just met somebody and has no seat, it moves to a random one of the N;
+- else, if it has just collided and has no seat, it moves to a random one of the N;
 - else it stays, and has a seat.
 
 References:
@@ -34,13 +34,13 @@ __all__ = ["MCTopM"]
 
 @register_agent("mc_top_m", source="Besson and Kaufmann (2018)")
 class MCTopM:
-    """Players who collide until each has a good arm of its own.
+    """MCTopM: multi-player bandits with collisions, by musical chairs on KL-UCB indices.
 
     Attributes:
-        pulls, reward_sum: Plays and rewards of each arm and player, in rounds in which it met nobody, (K, N, B).
+        pulls, reward_sum: Plays and rewards of each arm and player, in rounds without a collision, (K, N, B).
         index: Indices of the last round, (K, N, B).
         arm: Where each player is, (N, B).
-        seated, met: Whether it has a seat, and has just met somebody, (N, B).
+        seated, met: Whether it has a seat, and has just collided, (N, B).
     """
 
     plays_population = True

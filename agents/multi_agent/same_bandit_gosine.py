@@ -1,7 +1,7 @@
-"""Gossip among the learners of each bandit only: a reference that knows the contexts (derived from GosInE).
+"""Gossip within each bandit only: a baseline in which learners know who shares their bandit (derived from GosInE).
 
 As `gosine_context_unaware`, but a learner asks only partners who learn its own bandit, with probabilities in
-proportion to its row of the gossip matrix. What contexts are worth to gossip is the difference between the two.
+proportion to its row of the gossip matrix. The difference between the two agents measures the value of this knowledge.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -18,6 +18,6 @@ __all__ = ["SameBanditGosine"]
 
 @register_agent("same_bandit_gosine", source="this project, derived from Chawla et al. (2020)")
 class SameBanditGosine(GosineContextUnaware):
-    """Gossip among learners who know that they share a bandit: a reference (derived)."""
+    """GosInE within each bandit (derived): a gossip baseline whose learners know who shares their bandit."""
 
     knows_bandits = True

@@ -1,16 +1,16 @@
-"""SIC-MMAB (Boursier and Perchet, 2019): players who talk by colliding, as a collision can mean 1, and none 0.
+"""SIC-MMAB (Boursier and Perchet, 2019): multi-player bandits that communicate through collisions, one bit each.
 
-Nobody knows how many players there are. Each uses only what it got, and whether it met somebody:
+The number of players is unknown to them. Each uses only its own rewards, and whether it collided:
 
 1. For ``ceil(e K log T)`` rounds it plays random arms until it is alone on one, s, and stays there.
-2. For 2 K rounds it waits on s for 2 s rounds, then goes one arm further each round. So any two players meet once. It
-   counts them, and its rank among them is the number that it met while it waited.
+2. For 2 K rounds it waits on s for 2 s rounds, then goes one arm further each round. So any two players collide once.
+   It counts them, and its rank among them is the number of its collisions while it waited.
 3. In phase p, all go round the arms that are still open, for ``2^(p + 1)`` rounds on each, without a collision. Then
-   each tells each other what it got from every arm, in p + 2 bits, the lowest first: for a 1 it plays the arm on which
-   the other sits.
+   each sends each other player its rewards from every arm, in p + 2 bits, the lowest first: for a 1 it plays the arm on
+   which the other sits.
 4. So all know the same means, and with n rounds on each arm, these are right to within ``sqrt(2 log(T) / n)``. With N
-   players, an arm is out if N others are surely better, and found if at most N of those that are open can be as good.
-   The players of the lowest ranks take the arms that are found, for good, and the others go on without these.
+   players, an arm is rejected if N others are surely better, and accepted if at most N of those that are open can be as
+   good. The players of the lowest ranks take the accepted arms for good, and the others go on without these.
 
 The first phase is ``ceil(log2 N)``, as in [2].
 
@@ -42,7 +42,7 @@ SEEK, COUNT, EXPLORE, TALK, STAY = range(5)  # what a player is doing
 
 
 class Players(NamedTuple):
-    """What each player knows: all arrays are (N, B), but for the last three, (K, N, B).
+    """State of each player: all arrays are (N, B), except the last three, (K, N, B).
 
     Attributes:
         doing: Its part of the algorithm, such as `EXPLORE`.
@@ -180,7 +180,7 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
 
 @register_agent("sic_mmab", source="Boursier and Perchet (2019)")
 class SICMMAB:
-    """Players who tell each other what they learn, by colliding on purpose."""
+    """SIC-MMAB: multi-player bandits that communicate through collisions."""
 
     plays_population = True
     uses_horizon = True
@@ -188,7 +188,7 @@ class SICMMAB:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_players = players_who_collide(problem)
         need_unit_interval(problem)
-        horizon = known_horizon(problem, "for its phases", "play mc_top_m")
+        horizon = known_horizon(problem, "for its phases", "use mc_top_m")
         self._stream, self._log_horizon = streams.agent, log(horizon)
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))
         shape = (n_players, streams.size)

@@ -1,1 +1,1 @@
-"""Optimisers: agents that look for the point where a function is lowest."""
+"""Black-box optimisation: optimisers that minimise a function from its values alone."""

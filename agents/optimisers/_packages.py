@@ -1,4 +1,4 @@
-"""Packages that some optimisers come from, which need not be installed."""
+"""Import of the optional packages that some optimisers wrap."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""CMA-ES of the package ``cma``: an evolution strategy that learns the shape of the valley (Hansen, 2016).
+"""CMA-ES, the covariance matrix adaptation evolution strategy, from the package ``cma`` (Hansen, 2016).
 
 It draws a generation of points from a normal distribution, and moves it to the better half. Coordinates count as shares
-of their interval, and it begins in the middle. Values may be late: the next generation begins once as many are known as
-a generation has.
+of their interval, and it begins in the middle. Values may be delayed: the next generation begins once as many are known
+as a generation has.
 
 References:
     Hansen, "The CMA Evolution Strategy: A Tutorial", arXiv:1604.00772 (2016).
@@ -53,7 +53,7 @@ class _Generations:
 
 @register_agent("cma", source="Hansen (2016); package cma")
 class CMA(OptimiserAgent):
-    """CMA-ES, an evolution strategy; needs the package cma.
+    """CMA-ES: covariance matrix adaptation evolution strategy; needs the package cma.
 
     Args:
         width: Standard deviation at the start, as a share of each interval.

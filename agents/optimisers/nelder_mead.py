@@ -1,4 +1,4 @@
-"""The simplex search of Nelder and Mead, as SciPy has it. It begins at a random point, and finds the nearest valley.
+"""The Nelder-Mead simplex method of SciPy: a local search that begins at a random point.
 
 References:
     Nelder and Mead, "A Simplex Method for Function Minimization", The Computer Journal 7 (1965).
@@ -21,7 +21,7 @@ __all__ = ["NelderMead"]
 
 @register_agent("nelder_mead", source="Nelder and Mead (1965); package scipy")
 class NelderMead(OptimiserAgent):
-    """Moves a simplex downhill. It needs each value before it chooses the next point, so values cannot be late."""
+    """Nelder-Mead simplex search, through SciPy; it needs each value before it chooses the next point."""
 
     needs_each_value = True
 

@@ -22,7 +22,7 @@ __all__ = ["PyPop7"]
 
 @register_agent("pypop7", source="Duan et al. (2024); package pypop7")
 class PyPop7(OptimiserAgent):
-    """An optimiser of the package PyPop7; values cannot be late.
+    """Any optimiser of the package PyPop7, such as an evolution strategy; values cannot be delayed.
 
     Args:
         method: Module and class below ``pypop7.optimizers``.

@@ -1,4 +1,4 @@
-"""Random search: every point is as likely as any other, whatever was seen. The control for optimisers."""
+"""Random search: uniform sampling, whatever was observed. The baseline for optimisers."""
 
 from __future__ import annotations
 
@@ -16,14 +16,16 @@ __all__ = ["RandomSearch"]
 
 @register_agent("random_search")
 class RandomSearch:
-    """Evaluates points at random."""
+    """Random search: the baseline that evaluates uniformly random points."""
 
     learns_from = ()
     chooses_points = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.box is None:
-            raise UnsupportedProblem("looks for a point, and here are arms: play it on black_box")
+            raise UnsupportedProblem(
+                "needs a function to minimise, got a problem with arms: use the environment black_box"
+            )
         self._low, self._width = problem.box[:, :1], np.diff(problem.box)
         self._stream, self._arm = streams.agent, np.zeros(streams.size, dtype=np.int64)
         self.point = np.zeros((len(problem.box), streams.size))

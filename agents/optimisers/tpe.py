@@ -44,7 +44,7 @@ class _Study:
 
 @register_agent("tpe", source="Bergstra et al. (2011); package optuna")
 class TPE(OptimiserAgent):
-    """Tries what is frequent among the good points and rare among the others; needs the package optuna."""
+    """Tree-structured Parzen estimator (TPE) for hyperparameter search; needs the package optuna."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)

@@ -1,1 +1,1 @@
-"""Agents that learn from what the arm played shows of others."""
+"""Gaussian side information: playing an arm also gives noisy side observations of others, on a feedback graph."""

@@ -1,4 +1,4 @@
-"""What agents for side observations share: who sees whom, estimates that pool all observations, and the first rounds.
+"""Base of agents with side observations: the feedback graph, pooled estimates, and the initial rounds.
 
 Every observation of an arm counts, whichever arm was played. With a fixed weight ``w[i, j]`` of what playing i shows
 of j (0 if nothing), each lane keeps for every arm j
@@ -31,13 +31,13 @@ __all__ = ["PooledPolicy", "SideInformation"]
 
 
 class SideInformation:
-    """What the matrix of noise levels says.
+    """The feedback graph and precisions, derived from the noise matrix.
 
     Attributes:
         sigma: Standard deviations (K, K), row the arm that is played, column the arm that is seen.
         sees: Where they are finite, bool (K, K).
         precision: ``sigma^-2``, 0 where nothing is seen, at most 1e150 (for no noise at all).
-        visible: Arms that some arm sees, bool (K,). Nobody can learn about the others.
+        visible: Arms that some arm sees, bool (K,). The others cannot be estimated.
         blind: Visible arms that do not see themselves, bool (K,).
         best_observer: For each arm the one that sees it with the least noise, the lowest of equals, (K,).
         cover: Arms to play first, so that every visible arm is seen: while some arm was not, the best observer
@@ -89,7 +89,7 @@ def _sigma(problem: Problem) -> FloatArray:
     if problem.noise_sd is None:
         raise UnsupportedProblem(
             "needs side observations or Gaussian rewards of known noise: "
-            "play it on gaussian_side_observations or gaussian"
+            "use the environment gaussian_side_observations or gaussian"
         )
     return np.where(np.eye(problem.n_arms, dtype=np.bool_), problem.noise_sd, np.inf)
 
@@ -155,13 +155,13 @@ def absorb_own(
 
 
 class PooledPolicy(ScorePolicy):
-    """Estimates from all observations, and play of the arm with the largest index.
+    """Base class of agents whose estimates pool all side observations.
 
     Attributes:
-        side: Who sees whom.
+        side: The feedback graph and its noise matrix.
         information: Sums of weights, shape (K, B).
-        mean: Weighted means of the observations, shape (K, B); hugely negative for an arm that nobody sees.
-        width: ``1 / sqrt(information)``, shape (K, B); 0 for an arm that nobody sees.
+        mean: Weighted means of the observations, shape (K, B); hugely negative for an arm that no arm observes.
+        width: ``1 / sqrt(information)``, shape (K, B); 0 for an arm that no arm observes.
     """
 
     learns_from = ("reward", "observations")

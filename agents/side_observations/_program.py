@@ -1,4 +1,4 @@
-"""Shared by agents that solve the program of the lower bound at their estimates and count their pulls."""
+"""Base of agents that solve the linear program (LP) of the regret lower bound at their estimated means."""
 
 from __future__ import annotations
 
@@ -19,10 +19,11 @@ BoolArray = NDArray[np.bool_]
 
 
 class ProgramPolicy(PooledPolicy):
-    """Estimates from all observations, and the exploration that the lower bound prescribes at them.
+    """Pooled estimates, and the allocation that the lower-bound LP prescribes for them.
 
     Args:
-        gap_floor: Smallest gap in the program, relative to ``max(1, largest mean - smallest mean)``.
+        gap_floor: Floor on the estimated gaps in the linear program, relative to
+            ``max(1, largest mean - smallest mean)``.
 
     Attributes:
         pulls: How often each arm was played, int64 (K, B).
@@ -43,7 +44,7 @@ class ProgramPolicy(PooledPolicy):
         self.solver.solve(self._estimates(), lanes, self.allocation)
 
     def _estimates(self) -> FloatArray:
-        """Means in which an arm that nobody sees counts as the worst of the others: programs need a number."""
+        """Means in which an arm that no arm observes counts as the worst of the others: programs need a number."""
         if not self._some_unseen:
             return self.mean
         visible = self.side.visible

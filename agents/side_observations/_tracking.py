@@ -1,10 +1,11 @@
-"""Shared by agents that track the program of the lower bound: exploit if certain, otherwise explore as it says.
+"""Base of LP-tracking agents: exploit if the best arm is certified, otherwise explore as the lower-bound LP says.
 
-In every round after the first look at each arm, a lane
+In every round after each arm has been observed once, a lane
 
 1. plays the leader, the arm with the largest mean, if the agent's certificate says that it is the best;
-2. else, if some arm was seen too little whatever the estimates say, plays that arm's best observer: with n rounds
-   spent on exploration so far, arm j must have ``information[j] >= best_precision[j] * a n^b / K``;
+2. else, if some arm has too few observations whatever the estimates say, plays that arm's best observer (forced
+   exploration): with n rounds spent on exploration so far, arm j must have
+   ``information[j] >= best_precision[j] * a n^b / K``;
 3. else solves the program of `bandits.theory.information_lp` at the estimates and plays, of the leader and the arms
    with fewer than ``allocation[i] f(t)`` pulls, the one with the fewest pulls.
 
@@ -12,9 +13,9 @@ A leader that does not see itself is played in 3 all the same, for the program c
 the exact Graves-Lai program is solved. One that shows nothing is left out. If then no arm is short of pulls, the best
 observer of the less known of the two arms that are hardest to tell apart is played.
 
-Why fewest pulls, and why the leader is among them: a leader overestimated from a few samples is a candidate that has
-fewer pulls than its rivals, so it is tried again and falls. Rules that track the others alone, or the largest deficit,
-were measured to stall in a tenth of the replications, with linear regret.
+The leader is a candidate, and the fewest pulls decide, for this reason: a leader overestimated from a few samples is a
+candidate that has fewer pulls than its rivals, so it is tried again and falls. Rules that track the others alone, or
+the largest deficit, were measured to stall in a tenth of the replications, with linear regret.
 """
 
 from __future__ import annotations
@@ -108,12 +109,12 @@ def track(
 
 
 class TrackingPolicy(ProgramPolicy):
-    """Plays the leader when certain, else explores as the program of the lower bound says.
+    """Plays the leader when it is certified, and otherwise tracks the allocation of the lower-bound LP.
 
     Args:
-        a: In (0, 1/2]. After n rounds of exploration, each arm must be known as well as after ``a n^b / K`` plays of
-            its best observer.
-        b: Exponent of that rule, in (0, 1).
+        a: Scale of forced exploration, in (0, 1/2]. After n rounds of exploration, each arm must have the precision of
+            ``a n^b / K`` plays of its best observer, the arm that observes it with the least noise.
+        b: Exponent of forced exploration, in (0, 1).
 
     Attributes:
         explored: Rounds in which the leader was not certain, int64 (B,).

@@ -1,14 +1,17 @@
-"""Epsilon-greedy-LP (Buccapatnam, Eryilmaz and Shroff, 2014): explore through a fractional cover of the graph.
+"""Epsilon-greedy-LP (Buccapatnam, Eryilmaz and Shroff, 2014): exploration on a fractional dominating set.
 
-Let z be the fractional plays of least sum that show every arm once. In round t it explores with probability
+Let z be a minimum fractional dominating set of the feedback graph: the solution of the linear program for the plays of
+least sum that observe every arm once. In round t the agent explores with probability
 
     epsilon(t) = min(1, c Z / (d^2 t)),    Z = sum of z
 
 playing arm i with probability ``z[i] / Z``, and otherwise plays the arm with the largest mean. The regret is
 O(Z log T) if d is at most the smallest gap and c is large enough (5 for rewards in [0, 1]).
 
-Written from general knowledge of [1], not from its text. Differences: means are precision-weighted; the first rounds
-show every arm once, through its best observer.
+Differences from [1]: means are precision-weighted; the first rounds observe every arm once, through its best observer
+(the arm that observes it with the least noise).
+
+Provenance: written from general knowledge of [1], not from its text.
 
 References:
     [1] Buccapatnam, Eryilmaz and Shroff, "Stochastic Bandits with Side Observations on Networks", SIGMETRICS 2014.
@@ -46,7 +49,7 @@ def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action:
 
 @register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)")
 class EpsilonGreedyLP(PooledPolicy):
-    """Greedy play with exploration through a fractional cover of the graph.
+    """Epsilon-greedy-LP: explores on a fractional dominating set of the feedback graph.
 
     Args:
         d: Lower bound on the smallest gap.

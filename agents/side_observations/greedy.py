@@ -1,13 +1,13 @@
-"""Greedy play on estimates that use every observation: no exploration at all.
+"""Greedy (follow the leader) with side observations: pooled estimates and no exploration.
 
-Once every arm was seen it plays the arm with the largest precision-weighted mean. Under full feedback (every play shows
-every arm) this is all that is needed, and the expected regret stays bounded: for K = 2, gap D and one noise level s
-the rounds n = 1, 2, ... after the first one cost together
+Once every arm has been observed, it plays the arm with the largest precision-weighted mean. Under full feedback (every
+play observes every arm) this is all that is needed, and the expected regret stays bounded: for K = 2, gap D and one
+noise level s the rounds n = 1, 2, ... after the first one cost together
 
     D * sum of Phi(-D sqrt(n) / (s sqrt(2)))
 
 which is about s^2 / D for small gaps. Without full feedback the regret is linear: an arm that looked bad once may never
-be seen again.
+be observed again.
 
 References:
     [1] Lattimore and Szepesvari, "Bandit Algorithms", Cambridge University Press 2020, Chapter 4 (follow the leader).
@@ -25,7 +25,7 @@ __all__ = ["Greedy"]
 
 @register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)")
 class Greedy(PooledPolicy):
-    """Plays the arm with the largest mean of all observations; linear regret without full feedback."""
+    """Greedy (follow the leader) on pooled side observations; linear regret without full feedback."""
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)

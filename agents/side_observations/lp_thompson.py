@@ -1,24 +1,26 @@
-"""LP-Thompson, this project's own agent: posterior sampling says when to explore, the lower bound's program says how.
+"""LP-Thompson: posterior sampling decides when to explore, and the lower-bound linear program (LP) decides how.
 
-Once every arm was seen, let i be the leader, the arm with the largest mean, and a the arm with the largest sample of
-the posteriors ``N(mean, 1 / information)``.
+Once every arm has been observed, let i be the leader, the arm with the largest mean, and a the arm with the largest
+sample of the posteriors ``N(mean, 1 / information)``.
 
 1. If a is i, play i.
-2. Otherwise the doubtful arm is a; or i, if i does not see itself and is known less than a. The program of the lower
-   bound is solved at the estimates.
-   - If i sees the doubtful arm, playing i shows it for nothing: play i, unless the program pays for plays of a anyway.
-     Where i sees it through seven times the noise of another arm, and all rounds so far would not have been enough to
-     tell the two apart, play a.
-   - If not, of the arms that the program pays for and that see the doubtful arm play the one whose pulls are fewest in
-     proportion to its allocation.
+2. Otherwise the doubtful arm is a; or i, if i does not observe itself and is estimated less precisely than a. The LP is
+   solved at the estimates.
+   - If i observes the doubtful arm, that information is free: play i, unless the LP allocates plays to a anyway. Where
+     i observes it with seven times the noise of another arm, and all rounds so far would not have been enough to tell
+     the two apart, play a.
+   - If not, of the arms that have a positive allocation and observe the doubtful arm, play the one whose pulls are
+     fewest in proportion to its allocation.
 
-Without side information the only arm that sees a is a: this is Gaussian Thompson sampling. Under full feedback nothing
-has to be paid for: this is greedy play. In between, exploration stops at the pace of the posterior, which needs no
-certificate, and is bought where the program finds it cheapest, which Thompson sampling never does.
+Without side information only a observes a: this is Gaussian Thompson sampling. Under full feedback all information is
+free: this is greedy play. In between, exploration fades as the posterior concentrates, without a stopping test. Unlike
+Thompson sampling, the agent explores with the arms that the LP finds cheapest.
 
 No guarantee is proved. On each of the 18 worked instances its mean regret is within 10 % of the better of LP tracking
 and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times it (a star whose best arm is a leaf, at 1e3),
 mostly below both. The experiment ``worked_instances`` measures that.
+
+Provenance: this project's own algorithm.
 
 References:
     [1] Combes, Magureanu and Proutiere, "Minimal Exploration in Structured Stochastic Bandits", NeurIPS 2017 (tracking
@@ -81,7 +83,7 @@ def resolve_doubts(
 
 @register_agent("lp_thompson", source="this project")
 class LPThompson(ProgramPolicy):
-    """Explores when a posterior sample says so, with the plays that the program of the lower bound chooses."""
+    """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

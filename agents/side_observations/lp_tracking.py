@@ -1,6 +1,6 @@
-"""LP tracking (AOGSO, derived): asymptotically optimal play with side observations, by tracking the lower bound.
+"""LP tracking (AOGSO, derived): an asymptotically optimal agent for Gaussian bandits with side observations.
 
-Once every arm was seen, with the budget
+Once every arm has been observed, with the exploration level
 
     f(t) = log(t) + c log(max(log(t), 1))
 
@@ -8,16 +8,16 @@ Once every arm was seen, with the budget
 
        gap[j]^2 / 2 * information[j] information[i] / (information[j] + information[i]) >= f(t)    for all j;
 
-2. otherwise an arm that was seen too little for any estimate is looked at (forced exploration);
+2. otherwise an arm with too few observations, whatever the estimates, is observed (forced exploration);
 3. otherwise the linear program of the lower bound is solved at the estimates, and of the leader and the arms with
    fewer than ``allocation f(t)`` pulls the one with the fewest pulls is played.
 
-With c >= 3 and a best arm that is unique and sees itself, ``limsup regret / log T`` is at most the constant of the
-lower bound, and ``pulls / log T`` tends to its allocation where that is unique; the guarantee is derived here, as the
-algorithm is. At a leader that does not see itself the exact Graves-Lai program takes the place of the linear one.
+With c >= 3 and a best arm that is unique and observes itself, ``limsup regret / log T`` is at most the constant of the
+lower bound, and ``pulls / log T`` tends to its allocation where that is unique. If the leader does not observe itself,
+the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in `agents/side_observations/_tracking.py`.
 
-This is not the algorithm of [1], whose pseudo-code was not at hand: it is this project's own construction with the
-guarantee that [1] states. Steps 2 and 3 are in `agents/side_observations/_tracking.py`.
+Provenance: an independent construction with the guarantee stated in [1], not the algorithm of [1]. The algorithm and
+its guarantee are derived in this project. It has not been compared with the pseudo-code of [1].
 
 References:
     [1] Atsidakou, Papadigenopoulos, Caramanis, Sanghavi and Shakkottai, "Asymptotically-Optimal Gaussian Bandits with
@@ -63,17 +63,17 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
 
 @register_agent("lp_tracking", source="this project (derived); guarantee of Atsidakou et al. (2022)")
 class LPTracking(TrackingPolicy):
-    """Tracks the linear program of the lower bound until the best arm is certain.
+    """LP tracking: asymptotically optimal with side observations; tracks the lower-bound linear program.
 
     Args:
-        c: Weight of ``log(log(t))`` in the budget; 0 in practice, 3 in proofs.
-        always_solve: Solve the program in every round, not only where it is used: to measure what that costs.
+        c: Weight of ``log(log(t))`` in the exploration level f(t); 0 in practice, 3 in proofs.
+        always_solve: Solve the linear program in every round, even where it is not used, to measure its cost.
     """
 
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
     ) -> None:
-        check_at_least("c", c, 0, "it makes exploration larger")
+        check_at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
         self.c, self.always_solve = c, always_solve
 

@@ -1,15 +1,15 @@
 """OSSB, optimal sampling for structured bandits (Combes, Magureanu and Proutiere, 2017), for side observations.
 
-In every round after the first look at each arm the program of the lower bound is solved at the estimates. With s
-counting the rounds of exploration so far:
+Once every arm has been observed, the linear program of the lower bound is solved in every round at the estimates. With
+s counting the rounds of exploration so far:
 
 - if every arm i but the leader has ``pulls[i] >= (1 + gamma) allocation[i] log(t)``, play the leader;
 - otherwise add 1 to s; play the arm with the fewest pulls if they are at most ``epsilon s``, else the one with the
   smallest ``pulls[i] / allocation[i]``.
 
 The asymptotic regret is at most the constant of the lower bound times a factor that tends to 1 with epsilon and gamma.
-Here the first rounds show every arm through its best observer, where [1] plays each arm once, and an arm that nobody
-sees is not explored.
+Here the first rounds observe every arm through its best observer (the arm that observes it with the least noise), where
+[1] plays each arm once. An arm that no arm observes is not explored.
 
 References:
     [1] Combes, Magureanu and Proutiere, "Minimal Exploration in Structured Stochastic Bandits", NeurIPS 2017, Alg. 1.
@@ -65,7 +65,7 @@ def explore(
 
 @register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1")
 class OSSB(ProgramPolicy):
-    """Optimal sampling for structured bandits: tracks the program of the lower bound.
+    """OSSB (optimal sampling for structured bandits): tracks the lower-bound linear program.
 
     Args:
         epsilon: Share of the exploration rounds that every arm gets, below 1 / K. Default: 0.01, or half of 1 / K if
@@ -85,7 +85,7 @@ class OSSB(ProgramPolicy):
             epsilon = min(0.01, 0.5 / problem.n_arms)
         if not 0 <= epsilon < 1 / problem.n_arms:
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
-        check_at_least("gamma", gamma, 0, "it makes exploration larger")
+        check_at_least("gamma", gamma, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
         self.epsilon, self.gamma = epsilon, gamma
         self.explored = np.zeros(streams.size, dtype=np.int64)

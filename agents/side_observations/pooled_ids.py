@@ -1,12 +1,12 @@
-"""Information-directed sampling for side observations: what a play shows of other arms counts, too.
+"""Information-directed sampling (IDS) with side observations: the information gain counts every observed arm.
 
 The method is that of `agents/stochastic/_information.py`, with the posteriors N(mean[j], 1 / information[j]) of
-`agents/side_observations/_pooled.py`. Playing arm i shows arm j with the noise ``sigma[i, j]``, so it is worth
+`agents/side_observations/_pooled.py`. Playing arm i observes arm j with noise ``sigma[i, j]``, and has the gain
 
     gain[i] = sum over j of spread[j] / sigma[i, j]^2
 
-An arm that is bad, but shows much of the good ones, is played as long as that pays. Without side information it is
-information-directed sampling for Gaussian rewards [1]; the sum over arms is this project's.
+A suboptimal arm that is informative about the good ones is played as long as its gain outweighs its regret. Without
+side information it is information-directed sampling for Gaussian rewards [1]; the sum over arms is this project's.
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
@@ -28,7 +28,7 @@ __all__ = ["PooledIDS"]
 
 @register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)")
 class PooledIDS(PooledPolicy):
-    """Weighs the regret of a play against what its observations tell about the best arm."""
+    """Information-directed sampling (IDS) with side observations."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)

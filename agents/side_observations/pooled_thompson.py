@@ -1,15 +1,16 @@
 """Thompson sampling for side observations (TS-SO): posteriors that use every observation.
 
-Once every arm was seen it plays the arm with the largest sample of its posterior under a flat prior,
+Once every arm has been observed, it plays the arm with the largest sample of its posterior under a flat prior,
 
     sample[j] ~ N(mean[j], 1 / information[j])
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
 Without side information it is Gaussian Thompson sampling [1], whose regret matches the Lai-Robbins bound to first
-order. With it, it is a natural baseline and not the algorithm of a paper; no arm is played for what it shows of others.
+order. With it, it is a natural baseline and not the algorithm of a paper; no arm is played for its side observations.
 
-Not handled: an arm that does not see itself is played whenever its sample is the largest, which teaches nothing about
-it. If the other arms that are played do not see it either, its error is not repaired, and the regret may be linear.
+Limit: an arm that does not observe itself is played whenever its sample is the largest, which gives no information
+about it. If the other arms that are played do not observe it either, its estimate is not corrected, and the regret may
+be linear.
 
 References:
     [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
@@ -31,7 +32,7 @@ __all__ = ["PooledThompson"]
 
 @register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)")
 class PooledThompson(PooledPolicy):
-    """Thompson sampling with Gaussian posteriors of all observations.
+    """Thompson sampling with Gaussian posteriors that pool all side observations.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
     """

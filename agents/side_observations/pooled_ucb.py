@@ -1,20 +1,21 @@
 """Pooled UCB for side observations (UCB-SO): UCB1 on estimates that use every observation.
 
-Once every arm was seen it plays the arm with the largest index
+Once every arm has been observed, it plays the arm with the largest index
 
     mean[j] + sqrt(2 f(t) / information[j]),    f(t) = log(t) + c log(log(t))
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
 For Gaussian noise this is KL-UCB's index, too. With side information it is a natural baseline, not the algorithm of
-a paper: nothing makes it play an arm for the sake of what the arm shows, so its regret may stay far above the
-constant of the information bound. Without, it is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
+a paper: nothing makes it play an arm for its side observations, so its regret may stay far above the constant of the
+lower bound. Without, it is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
 
-An arm that does not see itself is played only if it is certainly the best,
+An arm that does not observe itself is played only if it is certainly the best,
 
     mean[j] - r[j] >= max of mean[k] + r[k] over the others,    r = sqrt(2 f(t) / information)
 
-and otherwise the best observer of the less known of the two, the arm and its strongest rival. That rule is this
-project's own. To look at the arm alone would not do: its rival would stay in doubt, and the regret grow linearly.
+and otherwise the agent plays the best observer of that arm or of its strongest rival, whichever is estimated less
+precisely. That rule is this project's own. Observing the arm alone is not enough: its rival would stay uncertain, and
+the regret would grow linearly.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012 (UCB-N: the
@@ -68,14 +69,14 @@ def ask_observers(
 
 @register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)")
 class PooledUCB(PooledPolicy):
-    """UCB on precision-weighted means of all observations.
+    """Pooled UCB: upper confidence bounds on precision-weighted means of all side observations.
 
     Args:
         c: Weight of ``log(log(t))``; 0 in practice, 3 in proofs.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        check_at_least("c", c, 0, "it makes exploration larger")
+        check_at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, tie=tie)
         self.c = c
         self._index = empty(self.mean.shape)

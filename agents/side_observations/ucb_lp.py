@@ -1,7 +1,8 @@
-"""UCB-LP (Buccapatnam, Eryilmaz and Shroff, 2014): phases of elimination, explored through a cover of the graph.
+"""UCB-LP (Buccapatnam, Eryilmaz and Shroff, 2014): phased elimination that explores on a fractional dominating set.
 
-Let z be the fractional plays of least sum that show every arm once. Phase m = 0, 1, ... works at the resolution
-``D = 2^-m``, on the arms B that are left:
+Let z, the cover, be a minimum fractional dominating set of the feedback graph: the solution of the linear program for
+the plays of least sum that observe every arm once. Phase m = 0, 1, ... works at the resolution ``D = 2^-m``, on the
+arms B that are left:
 
 1. if one arm is left, or ``m > log2(T / e) / 2``, play the best of B to the end;
 2. with ``n = ceil(2 log(T D^2) / D^2)``: while ``sum of z <= |B|``, bring the plays of every arm i up to
@@ -11,10 +12,12 @@ Let z be the fractional plays of least sum that show every arm once. Phase m = 0
 The regret is O(log T); in the cover phases it scales with the sum of z rather than with the number of arms.
 It uses the horizon T, and assumes gaps of at most 1.
 
-Written from general knowledge of [1], not from its text: take the constants as choices. Differences: for Gaussian
-observations r is multiplied by ``2 sigma``, sigma being the largest noise level (rewards in [0, 1] are sub-Gaussian
-with 1/2); means are plain averages of all observations; in step 2 the best observer stands in for an arm that does not
-see itself; after the last phase the arm with the largest mean of those left is played.
+Differences from [1]: for Gaussian observations r is multiplied by ``2 sigma``, sigma being the largest noise level
+(rewards in [0, 1] are sub-Gaussian with 1/2); means are plain averages of all observations; in step 2 the best observer
+stands in for an arm that does not observe itself; after the last phase the arm with the largest mean of those left is
+played.
+
+Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.
 
 References:
     [1] Buccapatnam, Eryilmaz and Shroff, "Stochastic Bandits with Side Observations on Networks", SIGMETRICS 2014.
@@ -86,12 +89,12 @@ def play_phase(
 
 @register_agent("ucb_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)")
 class UCBLP(PooledPolicy):
-    """Phased elimination that explores through a fractional cover of the graph.
+    """UCB-LP: phased elimination that explores on a fractional dominating set of the feedback graph.
 
     Args:
         scale: Standard deviation of every observation. Default: the largest noise level.
-        cover_while: Use the cover while its sum is at most the number of arms left ("arms"), or at most twice that
-            number times the resolution of the phase ("gaps").
+        cover_while: Explore on the fractional dominating set while its sum is at most the number of arms left ("arms"),
+            or at most twice that number times the resolution of the phase ("gaps").
     """
 
     uses_horizon = True
@@ -104,8 +107,8 @@ class UCBLP(PooledPolicy):
         scale: float | None = None,
         cover_while: Literal["arms", "gaps"] = "arms",
     ) -> None:
-        horizon = known_horizon(problem, "to choose its phases", "play ucb_n")
-        check_positive("scale", scale, "it is the noise level of one number")
+        horizon = known_horizon(problem, "to choose its phases", "use ucb_n")
+        check_positive("scale", scale, "it is the standard deviation of one observation")
         super().__init__(problem, streams)
         side = self.side
         self.cover_plays = side.covering_plays()

@@ -1,15 +1,15 @@
-"""UCB-MaxN (Caron, Kveton, Lelarge and Bhagat, 2012): UCB-N that plays the best arm that the chosen arm sees.
+"""UCB-MaxN (Caron, Kveton, Lelarge and Bhagat, 2012): UCB-N that plays the best neighbour of the chosen arm.
 
-Let I be the arm with the largest index of UCB-N. It plays the arm with the largest mean among those that I sees,
-I itself first among equals, then the lowest. On undirected graphs with self-loops its regret is O(log T), with
-constants no worse than UCB-N's ([1], Theorem 2).
+Let I be the arm with the largest index of UCB-N. It plays the arm with the largest mean among those that I observes, I
+itself first among equals, then the lowest. On undirected graphs with self-loops its regret is O(log T), with constants
+no worse than UCB-N's ([1], Theorem 2).
 
-**On other matrices the regret is linear in general.** The play may stand in for I because it sees I as well as I sees
-it. Where it does not, nothing new is learned of I, its index is never refuted, and the same play is repeated for ever:
-for instance where arm 0 sees all others and they see only themselves. It is here as published, as a baseline for
-symmetric matrices.
+**On other noise matrices the regret is linear in general.** The played arm can replace I because it observes I as well
+as I observes it. Where it does not, nothing new is learned about I, its index never falls, and the same play is
+repeated for ever: for instance where arm 0 observes all others and they observe only themselves. It is here as
+published, as a baseline for symmetric matrices.
 
-Differences from [1]: those of `ucb_n`; and if I sees nobody, its best observer is played.
+Differences from [1]: those of `ucb_n`; and if I observes no arm, its best observer is played.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -50,7 +50,7 @@ def best_seen(mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntAr
 
 @register_agent("ucb_max_n", source="Caron et al. (2012), UCB-MaxN")
 class UCBMaxN(UCBN):
-    """UCB-N that plays the best arm that the chosen arm sees; linear regret on asymmetric matrices."""
+    """UCB-MaxN: UCB-N that plays the chosen arm's best neighbour; linear regret on asymmetric graphs."""
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

@@ -1,16 +1,16 @@
 """UCB-N (Caron, Kveton, Lelarge and Bhagat, 2012): UCB1 that counts observations in place of plays.
 
-Once every arm was seen it plays the arm with the largest index
+Once every arm has been observed, it plays the arm with the largest index
 
     mean[j] + scale[j] * sqrt((2 log t) / O[j])
 
 where O counts the observations of arm j, whichever arm was played, and mean is their plain average. Its regret
-is O(log T), and the constant a sum over the cliques of a cover of the graph rather than over arms ([1], Theorem 1).
+is O(log T), and the constant a sum over a clique cover of the feedback graph rather than over arms ([1], Theorem 1).
 
 Differences from [1], whose observations lie in [0, 1] and have one noise level: ``scale`` is the largest noise level
-with which the arm may be seen, so that the bonus holds for all of its observations; where there is only one level this
-is `pooled_ucb`. Every arm is seen first through its best observer. An arm that does not see itself is handled as
-`pooled_ucb` handles it.
+with which the arm may be observed, so that the bonus holds for all of its observations; where there is only one level
+this is `pooled_ucb`. Every arm is observed first through its best observer. An arm that does not observe itself is
+handled as `pooled_ucb` handles it.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -33,15 +33,15 @@ __all__ = ["UCBN"]
 
 @register_agent("ucb_n", source="Caron et al. (2012), UCB-N")
 class UCBN(PooledUCB):
-    """UCB on plain means of all observations.
+    """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.
 
     Args:
         scale: Standard deviation of every observation. Default: for each arm, the largest noise level with which it is
-            seen.
+            observed.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
-        check_within("scale", scale, "[1e-75, 1e75]", "it is the noise level of one number")
+        check_within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation")
         self.scale = scale
         super().__init__(problem, streams, tie=tie)
 

@@ -1,16 +1,17 @@
-"""Algorithm 1 of Wu, Gyorgy and Szepesvari (2015): track the lower bound of the side-observation problem.
+"""Algorithm 1 of Wu, Gyorgy and Szepesvari (2015): LP tracking for Gaussian bandits with side observations.
 
 With ``f(t) = 4 alpha log(t)`` the leader, the arm with the largest mean, is played if
 
     information[j] / f(t) >= 2 / gap[j]^2    for every other arm j, and for the leader with the smallest gap.
 
-Otherwise an arm that was seen too little is looked at (the rule with a n^b / K, n counting the rounds of exploration),
-or else an arm with fewer than ``allocation f(t)`` pulls is played. The asymptotic regret is at most
+Otherwise an arm with too few observations is observed (forced exploration up to a n^b / K, with n counting the rounds
+of exploration), or else an arm with fewer than ``allocation f(t)`` pulls is played. The asymptotic regret is at most
 ``4 alpha C log T`` with alpha > 2 and C the constant of the lower bound: within a factor of about 8.
 
-Written from general knowledge of [1], not from its text: take the constants as choices. Among the arms that are short
-of pulls [1] leaves the choice free; here it is the rule of `agents/side_observations/_tracking.py`, because others were
-measured to stall.
+Among the arms that are short of pulls, [1] leaves the choice free; here it is the rule of
+`agents/side_observations/_tracking.py`, because others were measured to stall.
+
+Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -54,14 +55,14 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
 
 @register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1")
 class WGS(TrackingPolicy):
-    """Tracks the linear program of the lower bound at ``4 alpha`` times its rate.
+    """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
 
     Args:
         alpha: Exploration constant; the proof needs more than 2.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
-        check_positive("alpha", alpha, "the proof asks for more than 2")
+        check_positive("alpha", alpha, "the proof needs more than 2")
         super().__init__(problem, streams, **shared)
         self.alpha = alpha
 

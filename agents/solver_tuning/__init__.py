@@ -1,1 +1,1 @@
-"""Agents that tune a parameter of a numerical solver while it solves."""
+"""Online solver tuning: bandit agents set a parameter of a numerical solver across a sequence of instances."""

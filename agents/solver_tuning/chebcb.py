@@ -29,7 +29,9 @@ count as absent (`agents/solver_tuning/_least_squares.py`), where LAPACK's least
 denominator below 1e-12 counts as 1e-12.
 
 The total cost approaches that of the best arm for each context, at a rate of T^(9/11) up to logarithms for costs that
-are smooth in the context (the rate is from memory).
+are smooth in the context.
+
+Provenance: this rate is quoted from memory.
 
 References:
     [1] Khodak, Chow, Balcan and Talwalkar, "Learning to Relax: Setting Solver Parameters Across a Sequence of Linear
@@ -158,7 +160,7 @@ def learn(
 
 @register_agent("chebcb", source="Khodak, Chow, Balcan and Talwalkar (2024), ChebCB and its code")
 class ChebCB(ScorePolicy):
-    """SquareCB on Chebyshev polynomials of a scalar context, for rewards in a known interval.
+    """ChebCB: SquareCB with Chebyshev regression on a scalar context; rewards in a known interval.
 
     Args:
         features: Number of polynomials m.
@@ -183,7 +185,9 @@ class ChebCB(ScorePolicy):
             raise ValueError(f"features must lie in 1..32, got {features}")
         self._low, self._high = scalar_context(problem)
         if problem.reward_range is None:
-            raise UnsupportedProblem("needs rewards in a known interval, got none: costs are measured from its end")
+            raise UnsupportedProblem(
+                "needs rewards in a known interval, got none: costs are measured from its upper end"
+            )
         super().__init__(problem, streams)
         self._top = problem.reward_range[1]
         n_arms, size, m = problem.n_arms, streams.size, features

@@ -21,7 +21,7 @@ __all__ = ["FixedOmega"]
 
 @register_agent("fixed_omega", source="Young (1954)")
 class FixedOmega:
-    """Plays the arm that stands for one value, round after round.
+    """Fixed-parameter baseline: plays the same value, such as a relaxation parameter, in every round.
 
     Args:
         omega: The value; one arm must stand for it.
@@ -32,12 +32,13 @@ class FixedOmega:
     def __init__(self, problem: Problem, streams: Streams, *, omega: float) -> None:
         check_within("omega", omega, "[0, 2)", "no solver converges elsewhere")
         if problem.arm_values is None or problem.arm_values.ndim > 1:
-            raise UnsupportedProblem("needs arms that stand for one number each: play it on relaxation")
+            raise UnsupportedProblem("needs arms with one numeric value each: use the environment relaxation")
         distance = np.abs(problem.arm_values - omega)
         arm = int(distance.argmin())
         if distance[arm] > 1e-9:
             raise UnsupportedProblem(
-                f"omega = {omega:g} is none of the {problem.n_arms} values; the nearest is {problem.arm_values[arm]:g}"
+                f"omega must be one of the {problem.n_arms} arm values, got {omega:g}: "
+                f"the nearest is {problem.arm_values[arm]:g}"
             )
         self._action = np.full(streams.size, arm, dtype=np.int64)
 

@@ -21,7 +21,7 @@ __all__ = ["InstanceOptimal"]
 
 @register_agent("instance_optimal", source="Young (1954); Khodak, Chow, Balcan and Talwalkar (2024)")
 class InstanceOptimal(Oracle):
-    """Plays what theory says is best for the round's context, without knowing the outcome."""
+    """Instance-optimal oracle: plays the theoretically best arm for the context, not knowing the outcome."""
 
     leaves_out_arms = False  # what the context tells is a single arm, which may be away
     plays_lists = False

@@ -117,7 +117,7 @@ def absorb(
 
 @register_agent("tsallis_inf_binned", source="Khodak, Chow, Balcan and Talwalkar (2024), Tsallis-INF-CB and its code")
 class TsallisINFBinned:
-    """Tsallis-INF with losses in units of their mean, one copy per bin of a scalar context.
+    """Tsallis-INF-CB: one Tsallis-INF per bin of a scalar context, with losses scaled by their mean.
 
     Args:
         bins: Number of learners m; 1 ignores the context.
@@ -134,7 +134,9 @@ class TsallisINFBinned:
     ) -> None:
         check_at_least("bins", bins, 1)
         if problem.reward_range is None:
-            raise UnsupportedProblem("needs rewards in a known interval, got none: losses are measured from its end")
+            raise UnsupportedProblem(
+                "needs rewards in a known interval, got none: losses are measured from its upper end"
+            )
         self._top = problem.reward_range[1]
         low, high = scalar_context(problem) if bins > 1 else (0.0, 1.0)
         self.centres = low + (high - low) * (np.arange(bins) + 0.5) / bins

@@ -1,1 +1,1 @@
-"""Agents for arms whose reward distributions are fixed or drift."""
+"""Stochastic bandits: arms have fixed or non-stationary reward distributions, with immediate or delayed feedback."""

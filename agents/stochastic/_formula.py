@@ -1,4 +1,4 @@
-"""An index policy written as its formula: the engine makes the agent around it.
+"""Index policies defined by a formula: `index_policy` builds the agent from a function.
 
     @register_agent("my_ucb")
     @index_policy
@@ -6,7 +6,7 @@
         '''UCB1 with a free exploration constant.'''
         return mean + np.sqrt(c * np.log(t) / pulls)
 
-The formula is about one arm in one replication. What stands before the ``*`` is what it asks for, by name:
+The formula computes the index of one arm in one replication. Its arguments before the ``*`` are chosen by name from:
 
     mean        mean reward of the arm so far
     pulls       how often it was played
@@ -17,9 +17,9 @@ The formula is about one arm in one replication. What stands before the ``*`` is
     n_arms      number of arms
     horizon     number of rounds; an agent that asks for it is played only where it is known
 
-What stands behind it are numbers that a user can set. Every arm is played once before the formula counts. One that has
-an opinion on arms without a reward, such as a prior, says so: ``@index_policy(unplayed=True)``, and gets mean = 0,
-pulls = 0 and variance = 0 for them.
+Arguments after the ``*`` are the agent's numeric parameters. Every arm is played once before the formula is used. A
+formula that also scores unplayed arms, for example with a prior, uses ``@index_policy(unplayed=True)``, and gets mean =
+0, pulls = 0 and variance = 0 for them.
 
 The formula is compiled, in the subset of Python that numba knows. `bandits.numerics.kernels.log` gives the same bits on
 every machine; ``np.log`` may differ in the last one.
@@ -63,15 +63,29 @@ def index_policy(
 def index_policy(
     formula: Formula | None = None, *, unplayed: bool = False, unit_interval: bool = False
 ) -> type[FormulaPolicy] | Callable[[Formula], type[FormulaPolicy]]:
-    """Make an agent that plays the arm with the largest value of a formula; use as a decorator.
+    """Turn an index formula into an agent that plays the arm with the largest index; use it as a decorator.
 
     Args:
-        formula: What an arm is worth: see the text of this module for what it may ask for.
-        unplayed: Whether it also says what an arm is worth that was never played; else such arms come first.
-        unit_interval: Whether it is right for rewards in [0, 1] only; the agent then declines others.
+        formula: Function that returns the index of one arm. It is compiled with numba. Its arguments before a ``*``
+            are chosen by name from ``mean``, ``pulls``, ``variance``, ``square_sum``, ``scale``, ``t``, ``n_arms`` and
+            ``horizon``. Those after the ``*`` become the agent's numeric parameters.
+        unplayed: Whether the formula also scores unplayed arms, with mean, pulls and variance 0. By default every arm
+            is played once first.
+        unit_interval: Whether the formula needs rewards in [0, 1]. The agent then rejects other environments.
 
     Returns:
-        The agent's class, to register with ``@register_agent("its_name")``.
+        The agent's class, to register with ``@register_agent("its_name")``. Without ``formula``, a decorator that
+        returns this class.
+
+    Example:
+        >>> import numpy as np
+        >>> from bandits import agent, index_policy, register_agent
+        >>> @register_agent("my_ucb")
+        ... @index_policy
+        ... def my_ucb(mean, pulls, t, *, c: float = 2.0):
+        ...     return mean + np.sqrt(c * np.log(t) / pulls)
+        >>> agent("my_ucb", c=0.5).label
+        'my_ucb(c=0.5)'
     """
     if formula is None:
         return lambda formula: _agent(formula, unplayed, unit_interval)
@@ -84,7 +98,7 @@ class FormulaPolicy(IndexPolicy):
     `index_policy` makes such a class. Write it yourself to check parameters, or to derive them from the problem.
 
     Args:
-        problem: What the agent may know.
+        problem: Description of the problem.
         streams: Random streams of the batch.
         parameters: Values of the formula's own parameters.
         shift, factor: The formula sees ``(reward - shift) * factor`` for a reward.
@@ -104,8 +118,8 @@ class FormulaPolicy(IndexPolicy):
         cls._asks = [name for name in accepted if name not in cls._own]
         if unknown := sorted(set(cls._asks) - set(KNOWN)):
             raise BadParameter(
-                f"the formula of {cls.__name__} asks for '{unknown[0]}': it may ask for {', '.join(KNOWN)}; "
-                f"parameters of its own stand behind a *"
+                f"the formula of {cls.__name__} has the unknown argument '{unknown[0]}': "
+                f"choose from {', '.join(KNOWN)}, and put its own parameters after a *"
             )
         if "horizon" in cls._asks:
             cls.uses_horizon = True  # type: ignore[attr-defined]  # see `Abilities`

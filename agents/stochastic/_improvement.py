@@ -1,4 +1,4 @@
-"""What a play is worth for the choice that is made at the end: the arm that looks best by then.
+"""Expected improvement and the knowledge gradient: the value of a play for the final recommendation.
 
     expected(c) = E max(0, Z - c),                       Z standard normal
     rise(a, b)  = E max_i (a_i + b_i Z) - max_i a_i
@@ -80,7 +80,7 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
 
 
 class ImprovingPolicy(SmoothPolicy):
-    """Plays the arm whose reward helps most to choose one at the end."""
+    """Plays the arm whose reward is expected to improve the final recommendation most."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
         np.divide(self.mean, 1.0 if self.noise is None else self.noise.level, out=self._scores)

@@ -1,4 +1,4 @@
-"""What index policies share: empirical means, pulls, and playing the arm with the largest index.
+"""Base of index policies: empirical means, pulls, and playing the arm with the largest index.
 
 An index policy is little more than its formula:
 

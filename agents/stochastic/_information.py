@@ -1,4 +1,4 @@
-"""Information-directed sampling: what the agents ``ids`` and ``pooled_ids`` share.
+"""Information-directed sampling (IDS): the computation shared by ``ids`` and ``pooled_ids``.
 
 With independent posteriors of the arms' means, let A be the best arm. In each round [1] weighs for every arm k
 

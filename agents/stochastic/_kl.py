@@ -1,4 +1,4 @@
-"""What divergence-based policies share: how far each arm's mean lies below the largest one, in nats.
+"""Base of divergence-based policies: the KL divergence of each arm's mean from the largest mean, in nats.
 
 The *evidence* that arm a is not the best is
 

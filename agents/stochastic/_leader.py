@@ -1,4 +1,4 @@
-"""How the arm with the largest index is found without computing the index of every arm in every round.
+"""Lazy evaluation of indices: find the arm with the largest index without computing every index in every round.
 
 Between the largest and the second largest index lies a mark, and the leader is played while its index stays above the
 mark and all others below. Indices of KL-UCB and Bayes-UCB grow with the round, and are concave functions of a *level*,
@@ -70,7 +70,7 @@ def nothing_known(n_arms: int, size: int) -> Unnamed:
 
 
 class Leaders:
-    """The marks of a batch, and room for a search.
+    """The marks of a batch, and work arrays for a search.
 
     Args:
         lead_type: See `kernels_of`.

@@ -1,4 +1,4 @@
-"""The interval or the scale of the rewards, from what the problem says about them.
+"""The range and noise scale of the rewards, as given by the problem.
 
 An interval is a promise about extremes. Agents whose proof is for bounded rewards, such as `ucb1`, rely on it, whatever
 its width. Agents that have a model of the rewards need the level of their noise: see `NoiseLevel`.
@@ -32,7 +32,7 @@ def reward_interval(problem: Problem) -> tuple[float, float]:
         UnsupportedProblem: They are unbounded.
     """
     if problem.reward_range is None:
-        raise UnsupportedProblem(f"needs bounded rewards, got {_rewards(problem)}: play ucb1 or kl_ucb")
+        raise UnsupportedProblem(f"needs bounded rewards, got {_rewards(problem)}: use ucb1 or kl_ucb")
     return problem.reward_range
 
 
@@ -59,7 +59,7 @@ def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
         return None
     raise UnsupportedProblem(
         f"needs rewards in [0, 1] or Gaussian rewards of known noise, got {_rewards(problem)}: "
-        f"rescale them, or play ucb1"
+        f"rescale them, or use ucb1"
     )
 
 

@@ -1,4 +1,4 @@
-"""Which of K independent Beta variables is largest, without drawing them all: exact thinning.
+"""Exact thinning: sample the argmax of K independent Beta variables without drawing them all.
 
 Draw one variable only, the *leader* (that of the largest mean): its value is m. Another variable X matters only
 if it exceeds m, and late in a run that is rare. For a, b >= 1 the log-density of Beta(a, b) is concave, so it

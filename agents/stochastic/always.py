@@ -1,4 +1,4 @@
-"""Always the same arm, for everybody. What agents that read the context must beat."""
+"""Fixed-arm baseline: the same arm in every round, whatever the context. Contextual agents should beat it."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ __all__ = ["Always"]
 
 @register_agent("always", source="this project")
 class Always:
-    """Plays one arm in every round.
+    """Fixed-arm baseline: plays the same arm in every round.
 
     Args:
-        arm: Number of the arm, from 0. Default: the one that brings most if it is always played, as far as the
-            environment knows; without contexts, the best arm of the first round.
+        arm: Index of the arm, from 0. Default: the best fixed arm, as far as the environment knows; without contexts,
+            the best arm of the first round.
     """
 
     is_oracle = True
@@ -32,7 +32,7 @@ class Always:
             raise UnsupportedProblem(f"arm must be a number from 0 to {problem.n_arms - 1}, got {arm}")
         self._find = problem.best_single_arm or (problem.best_action if problem.context is None else None)
         if arm is None and self._find is None:
-            raise UnsupportedProblem("needs an environment that knows its best single arm, or the number of an arm")
+            raise UnsupportedProblem("needs an environment that knows its best fixed arm: otherwise pass arm=")
         self._arm = None if arm is None else np.full(streams.size, arm)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -1,4 +1,4 @@
-"""The best that any agent can do on two Bernoulli arms over a short horizon, by dynamic programming.
+"""The Bayes-optimal policy for two Bernoulli arms and a short horizon, by dynamic programming.
 
 With a Beta(a, b) prior on both means, the state after n plays is how often each arm was played and won. Its value is
 the number of wins that can still be expected. It is 0 after the last round, and before it that of the better arm:
@@ -36,7 +36,7 @@ LONGEST = 200  # rounds: a second and 70 MB, and as much again while it plans
 
 
 class Plan(NamedTuple):
-    """What to play in each state.
+    """The optimal arm of each state.
 
     Attributes:
         value: Expected number of wins in all rounds.
@@ -79,7 +79,7 @@ def plan(a: float, b: float, horizon: int) -> Plan:
 
 @register_agent("bayes_optimal", source="Berry and Fristedt (1985); dynamic programming")
 class BayesOptimal(CountingPolicy):
-    """The best possible play of two arms over a short horizon, for rewards of 0 and 1.
+    """Bayes-optimal policy for two Bernoulli arms and a short horizon, by dynamic programming.
 
     The horizon is at most 200.
 
@@ -93,10 +93,10 @@ class BayesOptimal(CountingPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0) -> None:
         if problem.n_arms > 2:
-            raise UnsupportedProblem(f"plans for 2 arms, got {problem.n_arms}: play ids or thompson_beta")
-        horizon = known_horizon(problem, "to plan for", "play ids or thompson_beta")
+            raise UnsupportedProblem(f"needs exactly 2 arms, got {problem.n_arms}: use ids or thompson_beta")
+        horizon = known_horizon(problem, "to plan for", "use ids or thompson_beta")
         if horizon > LONGEST:
-            raise UnsupportedProblem(f"plans for at most {LONGEST} rounds, got {horizon}: play ids or thompson_beta")
+            raise UnsupportedProblem(f"plans for at most {LONGEST} rounds, got {horizon}: use ids or thompson_beta")
         super().__init__(problem, streams, a, b)
         self._prior = a, b
         _, self._second, self._start = plan(a, b, horizon)

@@ -47,7 +47,7 @@ _FACTOR = 1e-6  # of the logarithm of a factor that all of a lead's probabilitie
 
 
 class Lead(NamedTuple):
-    """Why the leader of each lane leads, shapes (B,).
+    """State that certifies the leader of each lane, shapes (B,).
 
     Attributes:
         mark, total, pulls, limit: See `kernels_of`.
@@ -151,7 +151,7 @@ def gaussian_indices(
 
 @register_agent("bayes_ucb", source="Kaufmann, Cappe and Garivier (2012), Alg. 1")
 class BayesUCB(IndexPolicy):
-    """Optimism from posterior quantiles.
+    """Bayes-UCB: upper confidence bounds from posterior quantiles.
 
     Args:
         c: Power of log(T) in the order of the quantile.
@@ -163,7 +163,7 @@ class BayesUCB(IndexPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
         check_at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
         if c > 0 and problem.horizon is None:
-            raise UnsupportedProblem(f"needs the horizon for c={c}, got none: play it with c=0")
+            raise UnsupportedProblem(f"needs the horizon for c={c}, got none: use c=0")
         super().__init__(problem, streams, tie)
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1

@@ -41,7 +41,7 @@ def perturb(mean: FloatArray, width: FloatArray, exponential: FloatArray, out: F
 
 @register_agent("softmax", source="Sutton and Barto (1998), Sect. 2.3")
 class Softmax(IndexPolicy):
-    """Plays better arms more often: in proportion to ``exp(mean / temperature)``.
+    """Softmax (Boltzmann) exploration: plays arms in proportion to ``exp(mean / temperature)``.
 
     Args:
         temperature: Near 0 the agent plays the best arm so far. Larger values explore more. It counts in units of the
@@ -59,7 +59,7 @@ class Softmax(IndexPolicy):
 
 @register_agent("boltzmann_gumbel", source="Cesa-Bianchi et al. (2017), Alg. 1")
 class BoltzmannGumbel(IndexPolicy):
-    """Softmax that explores often-played arms less.
+    """Boltzmann-Gumbel exploration: softmax with a temperature for each arm that falls with its pulls.
 
     Args:
         scale: C of [1]. Default: the known noise level of each arm, or else half the width of the rewards' interval.

@@ -1,6 +1,6 @@
-"""UCB for conversions that arrive late, or are lost after a window (Vernade, Cappe and Perchet, 2017).
+"""UCB for delayed conversions, which may be censored after a window (Vernade, Cappe and Perchet, 2017).
 
-A play either converts, after an exponential delay, or it does not, and nobody says so. Of a play n rounds ago a
+A play either converts, after an exponential delay, or it does not, which is never reported. Of a play n rounds ago a
 conversion would be known with probability ``tau(n) = 1 - exp(-(n + 1) / mean_delay)``, or ``tau(window)`` once the
 window has closed. With N[a] plays of an arm, S[a] conversions so far and ``seen[a] = sum of tau`` over its plays, the
 agent plays the arm with the largest
@@ -79,7 +79,7 @@ def write_index(
 
 @register_agent("conversion_ucb", source="Vernade, Cappe and Perchet (2017), Sect. 5")
 class ConversionUCB(ScorePolicy):
-    """UCB that uses the probability that a conversion has arrived by now, for rewards in [0, 1].
+    """UCB for delayed feedback with censored conversions; rewards in [0, 1].
 
     Args:
         mean_delay: Mean delay of a conversion in rounds, at least 0.

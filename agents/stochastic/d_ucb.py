@@ -17,8 +17,8 @@ discount does not depend on it, and so not on the unit of the rewards.
 Every arm's two sums are multiplied by gamma in every round, K products for one play: this is exact, and costs less
 than the K roots of the index. Rounding errors decay like the sums themselves, so they do not pile up.
 
-Rewards that arrive late count from the round in which they arrive, and the past is discounted up to the latest reward:
-by gamma for each round, however many rewards it brings.
+Delayed rewards count from the round in which they arrive, and the past is discounted up to the latest reward: by gamma
+for each round, however many rewards it brings.
 
 References:
     [1] Garivier and Moulines, "On Upper-Confidence Bound Policies for Switching Bandit Problems", ALT 2011,
@@ -86,11 +86,11 @@ def learn(
 
 @register_agent("d_ucb", source="Garivier and Moulines (2011), Alg. 1")
 class DUCB(IndexPolicy):
-    """UCB that discounts the past.
+    """Discounted UCB (D-UCB) for non-stationary bandits.
 
     Args:
         gamma: Discount per round, in (0, 1]. Default: the formula above.
-        changes: How often the means change up to the horizon, at least 1. Only used in that formula.
+        changes: Number of change points up to the horizon, at least 1. Only used in that formula.
         xi: Exploration constant; [1] uses 0.6 in its experiments, and more than 1/2 in its bound.
         scale: Twice the sub-Gaussian constant of the rewards. Default: given by the environment.
 
@@ -130,7 +130,7 @@ class DUCB(IndexPolicy):
 
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:
     """Gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
-    check_at_least("changes", changes, 1, "where nothing changes play ucb1 or thompson_beta")
+    check_at_least("changes", changes, 1, "for a stationary problem, use ucb1 or thompson_beta")
     check_within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4")
     if gamma is not None:
         return gamma

@@ -1,4 +1,4 @@
-"""Thompson sampling that counts plays whose reward is still on its way, for rewards that arrive late or in batches.
+"""Thompson sampling for delayed or batched feedback: pending plays count in the posterior.
 
 Each round draws one sample per arm and plays the arm with the largest:
 
@@ -35,7 +35,7 @@ __all__ = ["DelayedThompson"]
 
 @register_agent("delayed_thompson", source="this project; after Desautels et al. (2014) and Joulani et al. (2013)")
 class DelayedThompson(IndexPolicy):
-    """Thompson sampling for rewards in [0, 1] that counts outstanding plays.
+    """Thompson sampling for delayed feedback: pending plays count in the posterior; rewards in [0, 1].
 
     Args:
         a: First parameter of the Beta prior of every arm, positive.

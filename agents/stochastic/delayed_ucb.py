@@ -1,10 +1,10 @@
-"""UCB1 that counts plays whose reward is still on its way, for rewards that arrive late or in batches.
+"""UCB1 for delayed or batched feedback: pending plays count in the confidence width.
 
 Plays the arm with the largest index
 
     mean[a] + scale[a] * sqrt(c * log(t) / (pulls[a] + outstanding[a]))
 
-where ``mean`` and ``pulls`` count the rewards that have arrived. `ucb1` itself leaves out ``outstanding``; with late
+where ``mean`` and ``pulls`` count the rewards that have arrived. `ucb1` itself leaves out ``outstanding``; with delayed
 rewards it is the Delayed-UCB1 of [1], whose regret grows by at most the sum over arms of gap times the expected largest
 number of outstanding plays. But until the next reward arrives its indices hardly move, so it plays one arm for a whole
 batch. Here the width of an arm shrinks with each play, as if a reward equal to the mean had arrived. That is the idea
@@ -91,7 +91,7 @@ def write_index(
 
 @register_agent("delayed_ucb", source="this project; after Joulani et al. (2013) and Desautels et al. (2014)")
 class DelayedUCB(IndexPolicy):
-    """UCB1 that counts outstanding plays, so that it does not play one arm for a whole batch.
+    """UCB1 for delayed feedback: counts pending plays, so that a batch is not spent on one arm.
 
     Args:
         c: Exploration constant of UCB1.

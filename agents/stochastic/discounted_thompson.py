@@ -1,4 +1,4 @@
-"""Discounted Thompson sampling (Raj and Kalyani, 2017), for arms whose means change.
+"""Discounted Thompson sampling (Raj and Kalyani, 2017), for non-stationary bandits.
 
 Draws one sample per arm and plays the arm with the largest:
 
@@ -8,7 +8,7 @@ After every round, successes and failures of all arms are multiplied by gamma, a
 posterior of an arm that is not played returns to the prior, and the arm is tried again. With gamma = 1 this is Thompson
 sampling. A reward r between 0 and 1 counts as r successes and 1 - r failures.
 
-[1] chooses gamma by hand. The default here is that of `d_ucb`. Late rewards count as they do there.
+[1] chooses gamma by hand. The default here is that of `d_ucb`. Delayed rewards count as they do there.
 
 References:
     [1] Raj and Kalyani, "Taming Non-stationary Bandits: A Bayesian Approach", arXiv:1707.09727 (2017), Algorithm 1.
@@ -35,11 +35,11 @@ __all__ = ["DiscountedThompson"]
 
 @register_agent("discounted_thompson", source="Raj and Kalyani (2017), Alg. 1")
 class DiscountedThompson(ScorePolicy):
-    """Thompson sampling that discounts the past, for rewards in [0, 1].
+    """Discounted Thompson sampling for non-stationary bandits; rewards in [0, 1].
 
     Args:
         gamma: Discount per round, in (0, 1]. Default: ``1 - sqrt(changes / T) / 4``.
-        changes: How often the means change up to the horizon, at least 1. Only used in that formula.
+        changes: Number of change points up to the horizon, at least 1. Only used in that formula.
         a: First parameter of the Beta prior of every arm, at least 0.01.
         b: Second parameter of the prior, at least 0.01.
 

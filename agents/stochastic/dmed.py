@@ -64,7 +64,7 @@ def extend(
 
 @register_agent("dmed", source="Honda and Takemura (2010), Sect. 3")
 class DMED:
-    """Plays every arm with little evidence so far that it is suboptimal.
+    """DMED (deterministic minimum empirical divergence): plays every arm that may still be optimal.
 
     Args:
         plus: Compare with ``log(t / pulls)`` in place of ``log(t)``.

@@ -38,7 +38,7 @@ def explore(uniform: FloatArray, epsilon: float, random_arm: IntArray, action: I
 
 @register_agent("epsilon_greedy", source="Auer et al. (2002), Fig. 3")
 class EpsilonGreedy(IndexPolicy):
-    """Greedy play with uniform exploration.
+    """Epsilon-greedy: the best empirical arm, with uniform exploration at a fixed or decaying rate.
 
     Args:
         epsilon: Probability of exploring. Ignored with ``decay``.
@@ -62,7 +62,7 @@ class EpsilonGreedy(IndexPolicy):
         tie: Tie = "first",
     ) -> None:
         check_within("epsilon", epsilon, "[0, 1]")
-        check_positive("c", c, "the source asks for more than 5")
+        check_positive("c", c, "the regret bound needs more than 5")
         if decay and d is None:
             raise ValueError("decay=True needs d, got None: give a lower bound on the smallest gap, such as d=0.1")
         check_positive("d", d, "it is a lower bound on the smallest gap")

@@ -43,7 +43,7 @@ def rounds_per_arm(horizon: int, n_arms: int, sigma: float, gap: float | None) -
 
 @register_agent("etc", source="Lattimore and Szepesvari (2020), Alg. 1")
 class ETC(IndexPolicy):
-    """Explore then commit.
+    """Explore-then-commit (ETC): plays every arm m times, then only the best empirical arm.
 
     Args:
         m: Rounds of exploration per arm. Default: derived from gap and horizon.

@@ -1,4 +1,4 @@
-"""Gittins' index for Bernoulli rewards with a Beta prior (Gittins, 1979).
+"""The Gittins index for Bernoulli rewards with a Beta prior (Gittins, 1979).
 
 Plays the arm with the largest index: the least reward that, if it were sure in every round, would make us leave the arm
 for good. If a reward in n rounds is worth ``discount^n`` of one now, no agent has a higher expected sum ([1]).
@@ -85,10 +85,10 @@ def look_up(reward_sum: FloatArray, pulls: FloatArray, a: float, b: float, table
 
 @register_agent("gittins", source="Gittins (1979)")
 class Gittins(CountingPolicy):
-    """The best play if later rewards count less, for rewards of 0 and 1.
+    """Gittins index: the Bayes-optimal policy for discounted Bernoulli rewards.
 
     Args:
-        discount: What a reward in the next round is worth now, from 0.5 to 0.999. 0.99 looks about 100 rounds ahead.
+        discount: Discount factor per round, from 0.5 to 0.999. 0.99 looks about 100 rounds ahead.
         a: First parameter of the Beta prior of every arm; a = b = 1 is uniform.
         b: Second parameter of the prior.
     """

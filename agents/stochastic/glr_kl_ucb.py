@@ -1,4 +1,4 @@
-"""GLR-klUCB (Besson, Kaufmann, Maillard and Seznec, 2022): KL-UCB that forgets an arm when its mean has changed.
+"""GLR-klUCB (Besson, Kaufmann, Maillard and Seznec, 2022): KL-UCB with change-point detection and restarts.
 
 Plays the arm with the largest KL-UCB index of the rewards since the arm was last forgotten, in round tau[a],
 
@@ -172,17 +172,17 @@ def learn(
 
 @register_agent("glr_kl_ucb", source="Besson et al. (2022), Alg. 1", version=2)
 class GLRKLUCB(IndexPolicy):
-    """KL-UCB that forgets an arm when a test says that its mean has changed, for rewards in [0, 1].
+    """GLR-klUCB: KL-UCB with change point detection, for non-stationary bandits; rewards in [0, 1].
 
     Args:
-        changes: How often the means change up to the horizon, at least 1. Only used in the two formulas below.
+        changes: Number of change points up to the horizon, at least 1. Only used in the two formulas below.
         delta: Probability that the test gives a false alarm. Default: ``1 / sqrt(K changes T)``.
         exploration: Share of the rounds in which all arms are played in turn. Default:
             ``sqrt(K changes log(T) / T) / 20``. If all arms are forgotten, both formulas are without K.
         every: Rewards of an arm per test. [1] uses 1 in its theorems, and [2] uses 10.
         restart: Forget the "arm" that has changed, or "all" arms.
-        budget: That of the "paper", ``log(n) + 3 log(log(n))``; of its "code", ``log(n)``; or of the "thesis",
-            ``3 log(n)``. A smaller one loses less where means rarely change, and more where they often do.
+        budget: Exploration level: that of the "paper", ``log(n) + 3 log(log(n))``; of its "code", ``log(n)``; or of the
+            "thesis", ``3 log(n)``. A smaller one loses less where means rarely change, and more where they often do.
 
     Attributes:
         pulls, mean: Plays and empirical mean of each arm since it was forgotten, shape (K, B).
@@ -207,8 +207,10 @@ class GLRKLUCB(IndexPolicy):
     ) -> None:
         need_unit_interval(problem)
         if problem.horizon is None and (delta is None or exploration is None):
-            raise UnsupportedProblem("needs the horizon for its formulas, got none: pass delta= and exploration=")
-        check_at_least("changes", changes, 1, "where nothing changes play kl_ucb")
+            raise UnsupportedProblem(
+                "needs the horizon for its default parameters, got none: pass delta= and exploration="
+            )
+        check_at_least("changes", changes, 1, "for a stationary problem, use kl_ucb")
         check_at_least("every", every, 1, "it counts rewards")
         super().__init__(problem, streams, tie)
         n, horizon = problem.n_arms, problem.horizon or 1
@@ -216,7 +218,7 @@ class GLRKLUCB(IndexPolicy):
         delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
         usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
         share = usual if exploration is None else exploration
-        check_within("delta", delta, "(0, 1]", "it is the chance of a false alarm")
+        check_within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
         check_within("exploration", share, "[0, 1]", "it is a share of the rounds")
         self._weights = _BUDGETS[budget]
         self.log_delta, self.every, self.everywhere = math.log(delta), every, restart == "all"

@@ -1,13 +1,12 @@
-"""Expected improvement: try what may beat the best arm so far (Jones, Schonlau and Welch, 1998).
+"""Expected improvement (Jones, Schonlau and Welch, 1998): Bayesian optimisation over a finite set of arms.
 
 Arms at close positions have similar means, as for `gp_ucb`. With the mean m and the standard deviation s of the
 posterior, the agent plays the arm with the largest
 
     E max(0, m[k] + s[k] Z - f) = s[k] E max(0, Z - (f - m[k]) / s[k]),    Z standard normal
 
-where f is the largest m of the arms that were tried (of all, before the first reward). It is for choices at the end: it
-cares for the best arm that is found, not for what the tries bring. With noise, it believes too much in lucky arms:
-see `gp_kg`.
+where f is the largest m of the arms that were tried (of all, before the first reward). It aims at the final
+recommendation (simple regret), not at the cumulative reward. With noise, it overrates lucky arms: see `gp_kg`.
 
 References:
     Jones, Schonlau and Welch, "Efficient Global Optimization of Expensive Black-Box Functions", Journal of Global
@@ -51,7 +50,7 @@ def write_improvements(width: FloatArray, tried: FloatArray, out: FloatArray) ->
 
 @register_agent("gp_ei", source="Jones, Schonlau and Welch (1998)")
 class GPEI(ImprovingPolicy):
-    """Expected improvement on the best arm so far, where similar arms have similar means."""
+    """Expected improvement (EI): Bayesian optimisation with a Gaussian process over the arms."""
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)

@@ -5,8 +5,8 @@ reward of arm k moves all means by ``slope Z`` with a standard normal Z, and the
 
     E max_i (m[i] + slope[i] Z) - max_i m[i],    slope[i] = C[i, k] / sqrt(C[k, k] + noise[k]^2)
 
-Like `gp_ei`, it is for choices at the end, but it knows that rewards are noisy. A round takes time in proportion to
-K^3, so it is for tens of arms.
+Like `gp_ei`, it aims at the final recommendation, but it accounts for the noise of rewards. A round takes time in
+proportion to K^3, so it is for tens of arms.
 
 References:
     Frazier, Powell and Dayanik, "The Knowledge-Gradient Policy for Correlated Normal Beliefs", INFORMS Journal on
@@ -52,7 +52,7 @@ def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
 
 @register_agent("gp_kg", source="Frazier, Powell and Dayanik (2009)")
 class GPKG(ImprovingPolicy):
-    """The knowledge gradient: what a reward is worth for the final choice, where similar arms have similar means."""
+    """Knowledge gradient (KG): Bayesian optimisation with a Gaussian process and noisy rewards."""
 
     def score(self, t: int, out: FloatArray) -> None:
         write_rises(self.root, self._noise, out)

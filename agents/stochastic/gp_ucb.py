@@ -1,4 +1,4 @@
-"""GP-UCB and GP Thompson sampling: similar arms have similar means (Srinivas et al., 2010; Russo and Van Roy, 2014).
+"""GP-UCB and GP Thompson sampling, for Gaussian process bandits (Srinivas et al., 2010; Russo and Van Roy, 2014).
 
 The means of the arms are one draw from a Gaussian process: arms at close positions, such as neighbouring prices or
 doses, have similar means. So each reward tells something about all arms. Both agents play the arm with the largest
@@ -114,7 +114,8 @@ class SmoothPolicy(ScorePolicy):
 
     Args:
         positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
-        length: Distance over which means are similar, as a share of the range of the positions.
+        length: Length scale of the kernel: the distance over which means are similar, as a share of the range of the
+            positions.
         center: Mean of the prior. Default: the middle of the rewards' interval.
         spread: Standard deviation of the prior. Default: half the width of the interval.
         scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
@@ -148,8 +149,8 @@ class SmoothPolicy(ScorePolicy):
         n_arms, size = problem.n_arms, streams.size
         if (center is None or spread is None) and problem.reward_range is None:
             raise UnsupportedProblem(
-                "needs to know what to expect, for rewards can be any number here: give center, about the mean of most "
-                "arms, and spread, by how much they differ"
+                "needs a prior, because the rewards are unbounded: pass center= (the typical mean of an arm) "
+                "and spread= (the standard deviation of the means)"
             )
         if center is None and spread is None and (noise := NoiseLevel(problem, scale, size)).learnt:
             self.noise, center, spread, scale = noise, 0.0, 1.0, 1.0
@@ -208,7 +209,7 @@ def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, 
         numbers = np.empty(0)
     if len(numbers) != problem.n_arms or not numbers.size or not (np.abs(numbers) < 1e100).all():
         raise ValueError(
-            f"positions must have a number for each of the {problem.n_arms} arms, or equally many for each, "
+            f"positions must have one number, or one vector of equal length, for each of the {problem.n_arms} arms, "
             f"got {positions}"
         )
     rows = numbers.reshape(len(numbers), -1) - numbers.min(axis=0)
@@ -219,7 +220,7 @@ def positions_of(positions: Sequence[float] | Sequence[Sequence[float]] | None, 
 
 @register_agent("gp_ucb", source="Srinivas et al. (2010), Alg. 1")
 class GPUCB(SmoothPolicy):
-    """Optimism where similar arms have similar means.
+    """GP-UCB: Bayesian optimisation with upper confidence bounds from a Gaussian process over the arms.
 
     Args:
         c: Factor on the width: 1 in the proof of [1], 0.45 in its experiments.
@@ -241,7 +242,7 @@ class GPUCB(SmoothPolicy):
 
 @register_agent("gp_thompson", source="Russo and Van Roy (2014)")
 class GPThompson(SmoothPolicy):
-    """Thompson sampling where similar arms have similar means.
+    """GP Thompson sampling: Bayesian optimisation with samples from a Gaussian process over the arms.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
     """

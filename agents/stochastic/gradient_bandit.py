@@ -44,7 +44,7 @@ def climb(
 
 @register_agent("gradient_bandit", source="Sutton and Barto (2018), Sect. 2.8")
 class GradientBandit(DrawnArm):
-    """Softmax on preferences that follow the gradient of the reward.
+    """Gradient bandit: a softmax policy trained by stochastic gradient ascent on the reward.
 
     Args:
         rate: Step size per unit of reward: if all rewards are ten times as large, take a tenth.

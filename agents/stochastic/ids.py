@@ -29,7 +29,7 @@ __all__ = ["IDS"]
 
 @register_agent("ids", source="Russo and Van Roy (2018)")
 class IDS(CountingPolicy):
-    """Weighs the regret of a play against what it tells about the best arm, for rewards in [0, 1].
+    """Information-directed sampling (IDS): trades regret against information gain; rewards in [0, 1].
 
     Args:
         a: First parameter of the Beta prior of every arm; a = b = 1 is uniform.

@@ -49,7 +49,7 @@ def refresh_log(log_pulls: FloatArray, pulls: FloatArray, action: IntArray, lane
 
 @register_agent("imed", source="Honda and Takemura (2015), Alg. 1")
 class IMED(IndexPolicy):
-    """Smallest sum of empirical divergence and logarithm of the pulls."""
+    """IMED (indexed minimum empirical divergence): a KL-based index without tuning parameters."""
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         super().__init__(problem, streams, tie)

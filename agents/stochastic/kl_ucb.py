@@ -100,7 +100,7 @@ def bernoulli_indices(mean: FloatArray, pulls: FloatArray, offset: FloatArray, b
 
 
 class Lead(NamedTuple):
-    """Why the leader of each lane leads, shapes (B,): its index is above the mark, and no other.
+    """State that certifies the leader of each lane, shapes (B,): its index is above the mark, and no other.
 
     Attributes:
         mark, total, pulls, offset, limit: See `kernels_of`.
@@ -208,7 +208,7 @@ def _gaussian_write(
 
 @register_agent("kl_ucb", source="Garivier and Cappe (2011), Alg. 1")
 class KLUCB(IndexPolicy):
-    """Optimism from the Kullback-Leibler divergence.
+    """KL-UCB: upper confidence bounds from the Kullback-Leibler divergence.
 
     Args:
         c: Weight of log(log(t)). [1] recommends 0, and proves its bound for 3.
@@ -272,7 +272,7 @@ def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lan
 
 @register_agent("kl_ucb_plus", source="Garivier and Cappe (2011), Sect. 5")
 class KLUCBPlus(KLUCB):
-    """KL-UCB with the smaller budget ``log(t / pulls)``.
+    """KL-UCB+: KL-UCB with the smaller exploration level ``log(t / pulls)``.
 
     Args:
         tie: Among equal indices play the "first" arm, or a "random" one.
@@ -308,7 +308,7 @@ def plus_plus_offset(
 
 @register_agent("kl_ucb_plus_plus", source="Menard and Garivier (2017), Sect. 3")
 class KLUCBPlusPlus(KLUCB):
-    """KL-UCB with a budget that vanishes after T / K plays of an arm.
+    """KL-UCB++: minimax and asymptotically optimal KL-UCB; the bonus vanishes after T / K pulls.
 
     Args:
         tie: Among equal indices play the "first" arm, or a "random" one.
@@ -318,7 +318,7 @@ class KLUCBPlusPlus(KLUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon, got none: play kl_ucb or kl_ucb_plus")
+            raise UnsupportedProblem("needs the horizon, got none: use kl_ucb or kl_ucb_plus")
         super().__init__(problem, streams, tie=tie)
         self.share = problem.horizon / problem.n_arms
 

@@ -84,7 +84,7 @@ def horizon_absorb(
 
 @register_agent("moss", source="Audibert and Bubeck (2009), Sect. 2")
 class MOSS(IndexPolicy):
-    """Optimism that stops exploring an arm after T / K plays.
+    """MOSS: minimax optimal UCB, whose bonus vanishes after T / K pulls of an arm.
 
     Args:
         anytime: Use the current round in place of the horizon, as [2] does.
@@ -104,9 +104,9 @@ class MOSS(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_positive("alpha", alpha, "the anytime version is usually played with 1.35")
+        check_positive("alpha", alpha, "1.35 is the usual choice for the anytime version")
         if not anytime and problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon, got none: play it with anytime=True")
+            raise UnsupportedProblem("needs the horizon, got none: pass anytime=True")
         super().__init__(problem, streams, tie)
         self.anytime = anytime
         self.scale = twice_sub_gaussian(problem, scale) * (np.sqrt((1.0 + alpha) / 2.0) if anytime else 1.0)

@@ -17,8 +17,8 @@ is subtracted from a running sum, whose rounding error starts again from 0 whene
 
 Differences from [1]: the window does not grow with the width of the interval, so that it is the same whatever the unit
 of the rewards, and not too short for all arms where there is little noise. It is rounded up and kept between 2 and T. A
-late reward counts from the round in which it arrives. The window ends with the latest reward, so it is never empty, and
-holds at most ``window`` plays.
+delayed reward counts from the round in which it arrives. The window ends with the latest reward, so it is never empty,
+and holds at most ``window`` plays.
 
 References:
     [1] Garivier and Moulines, "On Upper-Confidence Bound Policies for Switching Bandit Problems", ALT 2011,
@@ -75,11 +75,11 @@ def learn(
 
 @register_agent("sw_ucb", source="Garivier and Moulines (2011), Alg. 2")
 class SWUCB(FormulaPolicy):
-    """UCB on the last ``window`` rounds.
+    """Sliding-window UCB (SW-UCB) for non-stationary bandits.
 
     Args:
-        window: Number of rounds that count, at least 2. Default: the formula above.
-        changes: How often the means change up to the horizon, at least 1. Only used in that formula.
+        window: Length of the sliding window in rounds, at least 2. Default: the formula above.
+        changes: Number of change points up to the horizon, at least 1. Only used in that formula.
         xi: Exploration constant; [1] uses 0.6 in its experiments, and more than 1/2 in its bound.
         scale: Twice the sub-Gaussian constant of the rewards. Default: given by the environment.
 
@@ -107,8 +107,8 @@ class SWUCB(FormulaPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_at_least("window", window, 2, "leave it out for the formula")
-        check_at_least("changes", changes, 1, "where nothing changes play ucb1")
+        check_at_least("window", window, 2, "leave it out for 2 sqrt(T log(T) / changes)")
+        check_at_least("changes", changes, 1, "for a stationary problem, use ucb1")
         check_positive("xi", xi, "0.6 is the usual choice")
         self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
         self.window = window_length(problem, changes) if window is None else window

@@ -112,7 +112,7 @@ def absorb(
 
 @register_agent("ucb1", source="Auer et al. (2002), Fig. 1")
 class UCB1(IndexPolicy):
-    """UCB1: optimism from Hoeffding's inequality.
+    """UCB1: upper confidence bounds from Hoeffding's inequality.
 
     Args:
         c: Exploration constant; 2 is the value of [1], Theorem 1.

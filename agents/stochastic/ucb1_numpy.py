@@ -26,7 +26,7 @@ __all__ = ["UCB1NumPy"]
 
 @register_agent("ucb1_numpy", source="Auer et al. (2002), Fig. 1")
 class UCB1NumPy:
-    """UCB1 on NumPy arrays.
+    """UCB1 in plain NumPy: a template for your own agent.
 
     Args:
         c: Exploration constant.

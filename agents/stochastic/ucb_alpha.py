@@ -30,7 +30,7 @@ __all__ = ["UCBAlpha"]
 
 @register_agent("ucb_alpha", source="Audibert, Munos and Szepesvari (2009)")
 class UCBAlpha(UCB1):
-    """UCB with a free exploration constant.
+    """UCB(alpha): UCB1 with a free exploration constant.
 
     Args:
         alpha: Exploration constant.

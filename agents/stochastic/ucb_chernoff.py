@@ -27,7 +27,7 @@ __all__ = ["UCBChernoff"]
 @register_agent("ucb_chernoff", source="Chapelle and Li (2011), eq. (1)")
 @index_policy(unit_interval=True)
 def ucb_chernoff(mean: float, pulls: float, t: float) -> float:
-    """UCB with Chernoff's bound."""
+    """UCB with the Chernoff bound, for Bernoulli rewards."""
     rate = log(t) / pulls  # 2 budget / pulls
     return mean + math.sqrt(mean * rate) + rate
 

@@ -31,7 +31,7 @@ __all__ = ["UCBTuned"]
 
 @register_agent("ucb_tuned", source="Auer et al. (2002), Sect. 4")
 class UCBTuned(FormulaPolicy):
-    """UCB1 with the empirical variance in place of Hoeffding's worst case."""
+    """UCB1-Tuned: UCB1 with the empirical variance in place of Hoeffding's worst case."""
 
     @staticmethod
     def formula(mean: float, pulls: float, square_sum: float, t: float) -> float:

@@ -32,7 +32,7 @@ __all__ = ["UCBV"]
 
 @register_agent("ucb_v", source="Audibert, Munos and Szepesvari (2009), eq. (2)")
 class UCBV(FormulaPolicy):
-    """Optimism from the empirical Bernstein inequality.
+    """UCB-V: variance-aware upper confidence bounds from the empirical Bernstein inequality.
 
     Args:
         zeta: Exploration constant; the bound above is for 1.2.

@@ -64,7 +64,7 @@ def test_gittins_indices_are_those_of_published_tables():
 
 def test_it_plans_for_two_arms_and_a_short_horizon():
     for horizon, n_arms in ((201, 2), (10, 3)):
-        with pytest.raises(UnsupportedProblem, match="play ids or thompson_beta"):
+        with pytest.raises(UnsupportedProblem, match="use ids or thompson_beta"):
             simulate(environment("bernoulli", means=[0.5] * n_arms), agent("bayes_optimal"), horizon=horizon)
 
 

@@ -148,7 +148,7 @@ def test_costs_are_ordered_as_reported(variance, best):
     ("changes", "message"),
     [
         ({"context": None}, "needs a context"),
-        ({"context": Context(n_features=2, per_arm=False, feature_range=(0.0, 1.0))}, "one number"),
+        ({"context": Context(n_features=2, per_arm=False, feature_range=(0.0, 1.0))}, "scalar context"),
         ({"context": Context(n_features=1, per_arm=False)}, "known interval"),
         ({"reward_range": None}, "needs rewards in a known interval"),
     ],

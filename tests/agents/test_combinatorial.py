@@ -160,7 +160,7 @@ def test_who_looks_at_the_visitor_shows_each_a_list_of_their_own():
 
 
 def test_more_lists_than_escb_can_go_through_are_refused():
-    with pytest.raises(UnsupportedProblem, match=r"2,118,760.*20,000.*play cts"):
+    with pytest.raises(UnsupportedProblem, match=r"20,000.*2,118,760.*use cts"):
         simulate(environment("several_arms", prior="uniform", n_arms=50, n_places=5), agent("escb"), horizon=10)
 
 
@@ -170,8 +170,8 @@ def test_more_lists_than_escb_can_go_through_are_refused():
         ("exp3", TOP_TWO, "plays one arm.*play cucb"),
         ("delayed_ucb", TOP_TWO, "reward of every play.*play cucb"),
         ("ucb1", MATCHES, "only some lists.*play cucb"),
-        ("mnl_ucb", TOP_TWO, "needs the prices.*play cucb"),
-        ("cucb", environment("bernoulli", means=[0.5, 0.4]), "chooses lists.*play ucb1"),
+        ("mnl_ucb", TOP_TWO, "needs item prices.*use cucb"),
+        ("cucb", environment("bernoulli", means=[0.5, 0.4]), "with slates.*use ucb1"),
     ],
 )
 def test_who_cannot_play_lists_says_why(name, env, message):

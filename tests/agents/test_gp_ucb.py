@@ -106,7 +106,7 @@ def test_positions_can_have_several_numbers_or_come_with_the_problem():
 def test_it_asks_what_to_expect_where_rewards_can_be_any_number():
     """With a prior around 0, it would stay on the first arm of these for ever."""
     shop = environment("gaussian", means=[1000.0, 1080.0, 1060.0], sd=10.0)
-    with pytest.raises(BanditsError, match=r"give center.*spread"):
+    with pytest.raises(BanditsError, match=r"pass center=.*spread="):
         simulate(shop, agent("gp_ucb", center=1000.0), horizon=10)
     (regret,) = simulate(shop, agent("gp_ucb", center=1000.0, spread=50.0), horizon=300).summary().regret
     assert regret < 1000
@@ -125,9 +125,9 @@ def test_it_does_not_play_shuffled_arms():
         ({"length": 0.0}, "length must be at least"),
         ({"length": math.nan}, "length"),
         ({"spread": math.inf}, "spread positive and finite"),
-        ({"positions": [1.0]}, "positions must have a number for each of the 2 arms"),
-        ({"positions": [[1.0], [1.0, 2.0]]}, "equally many for each"),
-        ({"positions": [[], []]}, "equally many for each"),
+        ({"positions": [1.0]}, "positions must have one number, .* for each of the 2 arms"),
+        ({"positions": [[1.0], [1.0, 2.0]]}, "of equal length, for each"),
+        ({"positions": [[], []]}, "of equal length, for each"),
         ({"positions": [1.0, math.nan]}, "positions"),
         ({"positions": [1.0, 1e300]}, "positions must"),
         ({"c": -1.0}, "c must be at least 0"),

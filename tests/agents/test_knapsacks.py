@@ -108,7 +108,7 @@ def test_arms_with_a_budget_are_not_shuffled():
 
 
 def test_who_spends_a_budget_needs_one():
-    with pytest.raises(UnsupportedProblem, match=r"budget.*play ucb1"):
+    with pytest.raises(UnsupportedProblem, match=r"budget.*use ucb1"):
         simulate(environment("bernoulli", means=[0.5, 0.4]), agent("thompson_lp"), horizon=10)
 
 

@@ -342,7 +342,7 @@ def test_a_wrong_parameter_is_refused_with_its_value(name, parameters, message):
 
 def test_the_closed_radius_needs_to_know_how_long_features_are():
     env = environment("linear", features="gaussian", n_arms=2, n_features=2).build(Streams(0, 2))
-    with pytest.raises(UnsupportedProblem, match="give feature_norm="):
+    with pytest.raises(UnsupportedProblem, match="pass feature_norm="):
         agent("oful", radius="closed").build(env.problem, Streams(0, 2))
     agent("oful", radius="closed", feature_norm=5.0).build(env.problem, Streams(0, 2))
 
@@ -368,7 +368,7 @@ class Broken:
         (lambda x: x.astype(np.float32), "must be float64 of shape .*, got float32 of shape"),
         (lambda x: x.tolist(), "got <class 'list'>"),
         (lambda x: x * np.nan, "round 4: the environment's context holds a number that is NaN or infinite"),
-        (lambda x: x * 1e200, "a score is not a number|weights must be at least 0"),
+        (lambda x: x * 1e200, "an arm's score is NaN|weights must be at least 0"),
     ],
 )
 @pytest.mark.parametrize("name", ["linucb", "lin_ts", "squarecb"])

@@ -93,5 +93,5 @@ def test_more_players_than_arms_are_refused():
 
 @pytest.mark.parametrize("name", ["mc_top_m", "sic_mmab"])
 def test_learners_who_talk_do_not_play_musical_chairs(name):
-    with pytest.raises(UnsupportedProblem, match="players who collide"):
+    with pytest.raises(UnsupportedProblem, match="multi-player environment with collisions"):
         simulate(environment("collaborative", n_learners=4), agent(name), horizon=10)

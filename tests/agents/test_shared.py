@@ -51,7 +51,7 @@ def test_a_subclass_explains_the_parameters_that_it_takes_and_its_own_words_come
 
     description, args, attributes = inspect.getdoc(Mine).split("\n\n")
     assert (description, attributes) == ("My agent.", "Attributes:\n    mine: Something.")
-    assert args.startswith("Args:\n    alpha: In my words,\n        on two lines.\n    ridge: Lambda")
+    assert args.startswith("Args:\n    alpha: In my words,\n        on two lines.\n    ridge: Ridge regularisation")
     assert "delta:" not in args
 
 
