@@ -70,3 +70,13 @@ def test_methods_of_deepinverse(ran):
     assert (calls["value"] == 3).all()
     assert len(calls) == 8
     assert log.to_pandas("psnr")["value"].notna().all()
+
+
+def test_the_file_for_deepinverse_imports_names_that_exist():
+    """The test above is skipped where deepinv is not installed; this one is not."""
+    pytest.importorskip("torch", reason="torch is not installed")
+    blocks = snippets.blocks(snippets.ROOT / "docs/diffusion.md")
+    (text,) = [block.text for block in blocks if block.file == "deepinv_methods.py"]
+    imports = [line for line in text.splitlines() if line.startswith("from bandits")]
+    assert imports
+    exec("\n".join(imports), {})
