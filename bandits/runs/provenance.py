@@ -70,7 +70,7 @@ def versions() -> Mapping[str, str]:
     """Versions of the package, of Python, of the libraries that numbers may depend on, and of installed plug-ins."""
     names = ["numpy", "scipy", "numba", "pyarrow", "pandas", *(["ray"] if find_spec("ray") else [])]
     own = {"bandits": __version__, "python": platform.python_version()}
-    installed = [point.dist for point in metadata.entry_points(group="bandits.io.plugins") if point.dist is not None]
+    installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
     return own | {name: metadata.version(name) for name in names} | {dist.name: dist.version for dist in installed}
 
 

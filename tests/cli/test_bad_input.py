@@ -147,8 +147,8 @@ def test_an_output_folder_that_cannot_be_written_is_said_so(bandits, tmp_path):
         ("1 / 0\n", "ZeroDivisionError: division by zero (line 1)"),
         ("import nonexistent_module_of_mine\n", "No module named 'nonexistent_module_of_mine'"),
         (
-            "from bandits import register_agent\n@register_agent('ucb1')\nclass A: ...\n",
-            "'ucb1' is taken",
+            "from bandits import register_agent\n@register_agent\nclass A: ...\n",
+            "a name is missing",
         ),
         ("from bandits import register_agent\n@register_agent('My Agent')\nclass A: ...\n", "use snake case"),
     ],

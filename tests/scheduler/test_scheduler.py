@@ -176,7 +176,7 @@ print(peak[1] - peak[0])
 
 
 def test_entry_points_of_installed_packages_are_loaded(tmp_path):
-    """A package that declares an entry point in the group bandits.io.plugins."""
+    """A package that declares an entry point in the group bandits.plugins."""
     (tmp_path / "their_package.py").write_text(
         "import numpy as np\nfrom bandits import register_agent\n"
         "@register_agent('theirs')\nclass Theirs:\n    'An agent from a package.'\n"
@@ -187,7 +187,7 @@ def test_entry_points_of_installed_packages_are_loaded(tmp_path):
     info = tmp_path / "their_package-1.0.dist-info"
     info.mkdir()
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: their-package\nVersion: 1.0\n")
-    (info / "entry_points.txt").write_text("[bandits.io.plugins]\ntheirs = their_package\n")
+    (info / "entry_points.txt").write_text("[bandits.plugins]\ntheirs = their_package\n")
     environment_ = os.environ | {"PYTHONPATH": str(tmp_path)}
     listed = [sys.executable, "-m", "bandits", "list", "agents"]
     run = shlex.split("run quickstart --agent theirs --only theirs --smoke --backend pool --workers 1")

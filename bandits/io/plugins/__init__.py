@@ -1,4 +1,4 @@
-"""Code that is not the package's: plug-in files, what they import, whose it is, and how workers get it."""
+"""Plug-ins: loading users' files, tracking their imports, trusting them, and sending them to workers."""
 
 from .files import Plugin, load_plugin, plugins
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import hashlib
 import importlib.util
+import logging
 import os
 import platform
 import re
@@ -27,6 +28,8 @@ from ...registry import PLUGIN_MODULE
 from .sources import Source, local_sources
 
 __all__ = ["Plugin", "load_plugin", "make_importable", "plugins", "remove_copies"]
+
+_log = logging.getLogger(__name__)
 
 # Machines may share a temporary folder, and none knows the processes of another.
 _COPIES = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdigest()[:8]}-"
@@ -62,8 +65,25 @@ _texts: dict[str, bytes] = {}  # local modules by path, as they were last import
 def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
     """Load a plug-in file, once per content, so that it registers what it defines.
 
+    Args:
+        plugin: Path of a Python file. Runs record it, and workers on other machines get a copy.
+
+    Returns:
+        The file as a module.
+
     Raises:
         PluginError: The file does not exist, cannot be read, or raised while it was loaded.
+
+    Example:
+        >>> from pathlib import Path
+        >>> from bandits import agent, load_plugin
+        >>> _ = Path("greedy_plugin.py").write_text(
+        ...     "from bandits import index_policy, register_agent; "
+        ...     "register_agent('my_greedy')(index_policy(lambda mean: mean))"
+        ... )
+        >>> module = load_plugin("greedy_plugin.py")
+        >>> agent("my_greedy").built_in
+        False
     """
     if not isinstance(plugin, Plugin):
         plugin = _read(Path(plugin))
@@ -86,6 +106,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
             raise
         raise PluginError(f"the plug-in {plugin.path} failed to load: {_where(error, plugin.path)}") from error
     _plugins[plugin.path] = plugin
+    _log.info("loaded the plug-in %s, with %d local modules", plugin.path, len(plugin.sources) - 1)
     return module
 
 

@@ -1,4 +1,4 @@
-"""Whose code a run may load: the plug-ins that this user has run, and no others.
+"""Trust in plug-ins: a stored run may load only those that this user has run before.
 
 ``run.json`` names the plug-ins of a run, and may come from anybody. Each has a signature that only this user can
 make, with a secret key that never leaves the user's state folder: it says that the user has run the file at that path.
@@ -42,7 +42,9 @@ def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
         files = [file for plugin in recorded for file in (plugin, *plugin.get("imports", ()))]
         hashes = {str(file["path"]): str(file["sha256"]) for file in files}
     except (KeyError, TypeError, AttributeError) as error:
-        raise RunFolderError(f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins") from error
+        raise RunFolderError(
+            f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins are malformed"
+        ) from error
     named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
     elsewhere = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
     for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():

@@ -1,4 +1,4 @@
-"""What a worker process must know of code that is not the package's: plug-in files, and what was defined without one.
+"""User code for worker processes: plug-in files, and definitions from notebooks and scripts.
 
 A notebook, a script or a module of its own may register an agent. No worker finds that by its name, so definitions
 travel themselves, and are made in a worker when they are asked for.
@@ -23,7 +23,7 @@ __all__ = ["NOTHING", "UserCode", "definitions", "user_code"]
 
 @dataclass(frozen=True)
 class Definition:
-    """Something registered, on its way to another process.
+    """A registry entry, pickled for another process.
 
     Attributes:
         kind, name: What it is registered as.
@@ -96,7 +96,8 @@ class UserCode:
         for plugin in self.plugins:
             load_plugin(plugin)
         make_importable(self.modules)
-        known = {(entry.kind, entry.name) for entry in registered()}  # a pool runs the script that defines them, too
+        # A pool's worker runs the script that defines them, too.
+        known = {(entry.kind, entry.name) for entry in registered() if not entry.built_in}
         for definition in self.definitions:
             if definition.data or (definition.kind, definition.name) not in known:
                 offer(definition.kind, definition.name, definition.make)

@@ -145,7 +145,7 @@ def test_reading_a_hostile_folder_from_inside_runs_nothing_of_it(bandits, tmp_pa
         (folder / f"{name}.py").write_text(bomb)
     (folder / "evil-1.dist-info").mkdir()
     (folder / "evil-1.dist-info/METADATA").write_text("Metadata-Version: 2.1\nName: evil\nVersion: 1\n")
-    (folder / "evil-1.dist-info/entry_points.txt").write_text("[bandits.io.plugins]\nevil = evil\n")
+    (folder / "evil-1.dist-info/entry_points.txt").write_text("[bandits.plugins]\nevil = evil\n")
     (folder / ".numba_config.yaml").write_text(f"cache_dir: {folder}/machine_code\n")
     facts = json.loads((folder / "run.json").read_text())
     del facts["crc32"]
