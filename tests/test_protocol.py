@@ -2,13 +2,23 @@
 
 from __future__ import annotations
 
+import inspect
 import re
 from pathlib import Path
 
 import numpy as np
+import pytest
 
-from bandits import Problem, protocol
+from bandits import Problem, interfaces, protocol
 from bandits.protocol import Abilities, Traits
+from bandits.registry import entries
+
+OPTIONAL = {
+    name: member
+    for kind in interfaces.__all__
+    for name, member in vars(getattr(interfaces, kind)).items()
+    if not name.startswith("_")
+}
 
 
 def test_a_class_declares_with_attributes():
@@ -46,8 +56,26 @@ def test_the_protocol_names_all_that_anybody_asks_an_agent_or_environment_for():
     asking = re.compile(rf'(?:method|getattr|hasattr)\((?:{holder}), "(\w+)"')
     asked = {name for path in files for name in asking.findall(path.read_text())}
     assert {"answer", "holds", "renewed", "state_size"} <= asked
-    named = set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", Path(protocol.__file__).read_text(), flags=re.M))
-    assert asked - named == set()
+    text = Path(protocol.__file__).read_text() + Path(interfaces.__file__).read_text()
+    assert asked - set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", text, flags=re.M)) == set()
+
+
+@pytest.mark.parametrize("name", OPTIONAL)
+def test_built_in_classes_take_the_arguments_of_an_optional_method(name):
+    wanted = inspect.signature(getattr(OPTIONAL[name], "__func__", OPTIONAL[name])).parameters
+    classes = [entry.target for kind in ("agent", "environment") for entry in entries(kind)]
+    found = [own for cls in classes if inspect.isfunction(own := getattr(cls, name, None))]
+    assert found
+    for own in found:
+        inspect.signature(own).bind(*wanted)
+
+
+def test_a_class_that_names_a_protocol_must_implement_it():
+    class Forgetful(interfaces.SupportsRecommendation):
+        pass
+
+    with pytest.raises(TypeError, match="answer"):
+        Forgetful()
 
 
 def test_truth_values_and_integers_of_numpy_declare_as_those_of_python():

@@ -1,0 +1,311 @@
+"""Optional methods of agents and environments, as typed protocols.
+
+`bandits.protocol` has the methods that every agent and environment needs. The engine looks for those below by their
+names, so a class need not inherit from anything. If it does, an editor completes the method, the type checker verifies
+its signature, and a class that lacks it cannot be constructed:
+
+    class MyAgent(SupportsRecommendation):
+        def answer(self) -> IntArray: ...
+
+Shapes use K for arms, B for replications and N for learners.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Any, Protocol
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels
+
+__all__ = [
+    "SupportsActiveSets",
+    "SupportsArmIndex",
+    "SupportsBegin",
+    "SupportsBestAction",
+    "SupportsBestSingleArm",
+    "SupportsEstimate",
+    "SupportsGaps",
+    "SupportsInformedAction",
+    "SupportsLeadingArm",
+    "SupportsLearnEach",
+    "SupportsLogColumns",
+    "SupportsMaskedUpdate",
+    "SupportsMoreBounds",
+    "SupportsMortalArms",
+    "SupportsPendingPlays",
+    "SupportsPhases",
+    "SupportsRecommendation",
+    "SupportsRejection",
+    "SupportsRemarks",
+    "SupportsResolve",
+    "SupportsRoundKernel",
+    "SupportsRoundKernels",
+    "SupportsSampleComplexity",
+    "SupportsStateSize",
+    "SupportsWatch",
+]
+
+# --- agents: best-arm identification
+
+
+class SupportsRecommendation(Protocol):
+    """Best-arm identification: an agent that recommends an arm and stops."""
+
+    @abstractmethod
+    def answer(self) -> IntArray:
+        """The recommended arm of each replication, int64 (B,), or -1 while undecided.
+
+        The engine calls it after every round. Rounds after a replication's recommendation do not count, and the play
+        ends when all replications have one.
+        """
+
+
+class SupportsLeadingArm(Protocol):
+    """Best-arm identification: an agent that can be stopped before it is sure."""
+
+    @abstractmethod
+    def leading(self) -> IntArray:
+        """The arm that looks best so far, int64 (B,). Only ``Policy.leading`` calls it."""
+
+
+class SupportsPhases(Protocol):
+    """Best-arm identification: an agent that looks at rewards only at the end of each phase.
+
+    Attributes:
+        phases: Lengths of the phases, as a list or tuple. The neural trials of one phase can run in parallel.
+    """
+
+    phases: Sequence[int]
+
+
+# --- agents: delayed feedback
+
+
+class SupportsLearnEach(Protocol):
+    """Delayed feedback: an agent that takes all rewards of a round in one call."""
+
+    @abstractmethod
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        """Learn from rewards (n,) one after the other, in the order given.
+
+        ``lanes`` (n,) is the replication of each reward; one can occur several times. It is None if each replication
+        has one reward, in order. The call replaces one ``update`` for each reward, unless the agent needs the state of
+        the old round (see ``remembers`` of `Abilities`), or a subclass overrides ``update``.
+        """
+
+
+class SupportsMaskedUpdate(Protocol):
+    """Delayed feedback: an agent whose state is not in arrays, so that the engine cannot undo an update."""
+
+    @abstractmethod
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+        """Learn only in the replications where ``seen`` (B,) is true."""
+
+
+class SupportsPendingPlays(Protocol):
+    """Delayed feedback: an agent that counts plays whose rewards are pending.
+
+    It must learn from some feedback, and cannot play a multi-agent setting or slates, or declare ``needs_each_value``.
+    """
+
+    @abstractmethod
+    def played(self, t: int, action: IntArray) -> None:
+        """Called after every round, before any ``update``."""
+
+
+# --- agents: inspection
+
+
+class SupportsArmIndex(Protocol):
+    """Inspection: an index policy. If it also has the arrays ``mean`` and ``pulls``, `draw_indices` can draw it."""
+
+    @abstractmethod
+    def index(self, t: int, out: FloatArray) -> None:
+        """Write the index of every arm into ``out``, (K, B)."""
+
+
+class SupportsEstimate(Protocol):
+    """Inspection: an agent with a model of the means, which the environment `labels` scores."""
+
+    @abstractmethod
+    def estimate(self) -> FloatArray:
+        """The predicted mean of each arm, (K, B)."""
+
+
+class SupportsActiveSets(Protocol):
+    """Inspection: a multi-agent algorithm whose learners each play a subset of the arms.
+
+    The environment `collaborative` logs how the best arms spread, and warns if one cannot reach a learner. It uses
+    either method without the other. It also reads two attributes, if the agent has them: ``contacts``, bool (N, N),
+    whom each learner asks outside the gossip matrix, and ``remarks``, a list of warnings for the user.
+    """
+
+    @abstractmethod
+    def holds(self, arm: IntArray) -> NDArray[np.bool_]:
+        """Whether the arm named for each learner, (N,), is in its active set: bool (N, B)."""
+
+    @abstractmethod
+    def keeps(self, arm: IntArray) -> NDArray[np.bool_]:
+        """Whether that arm is in its sticky set, which it never drops: bool (N, B)."""
+
+
+# --- agents and environments: speed
+
+
+class SupportsStateSize(Protocol):
+    """Speed: an agent whose state is much larger than a few numbers for each arm."""
+
+    @staticmethod
+    @abstractmethod
+    def state_size(problem: Problem) -> int:
+        """Bytes that it reads in every round for each replication. The engine chooses smaller batches by it."""
+
+
+class SupportsRoundKernels(Protocol):
+    """Speed: an agent whose round can be compiled into the loop. Agents from `index_policy` have this already."""
+
+    @abstractmethod
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Kernels that do what ``act`` and ``update`` do, from now to round ``last``; None while it has none.
+
+        A subclass that overrides any other method does not inherit them.
+        """
+
+
+class SupportsRoundKernel(Protocol):
+    """Speed: an environment whose round can be compiled into the loop; ``observe`` is then not called every round."""
+
+    @abstractmethod
+    def round_kernel(self) -> partial[Any] | None:
+        """``step`` as a partial of a kernel, ``step(t, action, reward, regret)``, which writes the last two."""
+
+
+# --- environments: set-up and logging
+
+
+class SupportsResolve(Protocol):
+    """Set-up: an agent or environment with parameters that are files or objects."""
+
+    @staticmethod
+    @abstractmethod
+    def resolve(parameters: Mapping[str, Any], /) -> Mapping[str, Any]:
+        """Replace them by their contents as plain data, when the declaration is made: see `Spec`."""
+
+
+class SupportsBegin(Protocol):
+    """Set-up: an environment that depends on the horizon."""
+
+    @abstractmethod
+    def begin(self, horizon: int) -> None:
+        """Called once, before the first round."""
+
+
+class SupportsWatch(Protocol):
+    """Set-up: an environment that reads the agent's state, such as its ``point`` or its estimates."""
+
+    @abstractmethod
+    def watch(self, agent: Any) -> None:
+        """Called once, with the agent that will play."""
+
+
+class SupportsRemarks(Protocol):
+    """Set-up: an environment that warns about certain agents."""
+
+    @abstractmethod
+    def remarks(self, agent: Any) -> Sequence[str]:
+        """Lines that a user should read before the two play."""
+
+
+class SupportsLogColumns(Protocol):
+    """Logging: an environment with log columns of its own."""
+
+    @abstractmethod
+    def log(self, t: int) -> Mapping[str, Any]:
+        """Columns by name, each with the shape of a reward; by default they are summed over learners.
+
+        It is called only in recorded rounds, and the log keeps what it returns. For a total, such as the cost so far,
+        add up in ``step``.
+        """
+
+
+# --- environments: dynamics
+
+
+class SupportsRejection(Protocol):
+    """Dynamics: an environment that rejects actions, as the replay of logged data does."""
+
+    @abstractmethod
+    def refuse(self, t: int, action: IntArray) -> FloatArray | None:
+        """Called after the agent has acted; None accepts the action of every replication.
+
+        Otherwise return the context of the round again, with a new one for each replication whose action is rejected.
+        The agent is asked again, and chooses as before in the others: see `Agent`. Without contexts it would repeat its
+        choice: use `Problem.absent` there.
+        """
+
+
+class SupportsMortalArms(Protocol):
+    """Dynamics: an environment whose arms are replaced. Only agents with ``changes_played_arm_only`` can play it."""
+
+    @abstractmethod
+    def renewed(self, t: int) -> IntArray | None:
+        """The arm that was replaced in each replication, int64 (B,), with -1 for none; or None.
+
+        It is called after ``observe``. Agents forget the old arm; with ``batch_every``, at the end of the batch.
+        """
+
+
+# --- environments: ground truth and lower bounds
+
+
+class SupportsBestAction(Protocol):
+    """Ground truth: lets oracles play, and lets the log say which recommendations are wrong."""
+
+    @abstractmethod
+    def best_action(self, t: int) -> IntArray:
+        """The best arm of round t, int64 (B,)."""
+
+
+class SupportsInformedAction(Protocol):
+    """Ground truth: an environment whose context does not determine the best arm."""
+
+    @abstractmethod
+    def informed_action(self, t: int) -> IntArray:
+        """The best arm given only the context, int64 (B,)."""
+
+
+class SupportsBestSingleArm(Protocol):
+    """Ground truth: lets the agent `always` play."""
+
+    @abstractmethod
+    def best_single_arm(self, t: int) -> IntArray:
+        """The best fixed arm, int64 (B,), the same for every t."""
+
+
+class SupportsGaps(Protocol):
+    """Ground truth: lets any of several best arms count as a right recommendation."""
+
+    @abstractmethod
+    def gap_of(self, t: int, action: IntArray) -> FloatArray:
+        """The best mean minus the mean of an arm, (B,)."""
+
+
+class SupportsMoreBounds(Protocol):
+    """Lower bounds: an environment with several bounds on regret."""
+
+    @abstractmethod
+    def more_bounds(self) -> Sequence[Bound]:
+        """The bounds beside that of ``bound``."""
+
+
+class SupportsSampleComplexity(Protocol):
+    """Lower bounds: an environment that knows the sample complexity of best-arm identification."""
+
+    @abstractmethod
+    def fewest_samples(self, delta: float) -> float | None:
+        """Lower bound on the mean number of samples at error probability ``delta``; None if unknown."""
