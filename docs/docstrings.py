@@ -7,18 +7,24 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+import bandits
 from bandits._compat import RENAMED
 
-__all__ = ["anchor", "described", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
+__all__ = ["anchor", "described", "exported", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
 
 WIDTH = 100  # of a signature on one line
-SECTION = re.compile(r"^(Args|Attributes|Returns|Raises|References|Yields):$", flags=re.M)
+SECTION = re.compile(r"^(Args|Attributes|Returns|Raises|References|Yields|Example):$", flags=re.M)
 
 
 def names_of(module: Any) -> list[str]:
     """The public names of a module, without former ones."""
     former = RENAMED.get(module.__name__.removeprefix("bandits."), {})
     return [name for name in module.__all__ if name not in former]
+
+
+def exported() -> list[str]:
+    """The classes and functions that ``bandits`` exports, without former names."""
+    return [name for name in bandits.__all__ if getattr(getattr(bandits, name), "__name__", None) == name]
 
 
 def parts(text: str) -> dict[str, str]:
@@ -60,6 +66,8 @@ def described(text: str) -> Iterator[str]:
     for name, body in sections.items():
         if name == "References":
             yield references(body)
+        elif name == "Example":
+            yield f"Example:\n\n```pycon\n{body}\n```"
         elif name == "Returns":
             yield f"Returns: {inline(' '.join(body.split()))}"
         else:

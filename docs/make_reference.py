@@ -1,12 +1,13 @@
 """Write docs/reference/ from docstrings: part of `make docs`, or ``python docs/make_reference.py``.
 
 One page for each kind of thing that is registered, one for the Python interface, one for the command line. Each exists
-twice: `lists` makes the short pages that are committed, a line and a link to the code for each name; `pages` makes the
-full ones, which only the site has.
+twice: `lists` makes the pages that are committed, with the names that ``bandits`` exports in full and a line for each
+other name; `pages` makes the full ones, which only the site has.
 """
 
 from __future__ import annotations
 
+import dataclasses
 import importlib
 import inspect
 import re
@@ -18,8 +19,11 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from docstrings import anchor, described, inline, items, names_of, parts, prose, shown, signature
+from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, shown, signature
 
+import bandits
+from bandits.cli._catalogue import by_setting
+from bandits.cli._help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec
@@ -31,6 +35,7 @@ MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows
     "bandits": None,
     "bandits.simulation.specs": ("Spec",),
     "bandits.protocol": None,
+    "bandits.interfaces": None,
     "bandits.numerics.streams": None,
     "bandits.simulation.scalar": None,
     "bandits.numerics.kernels": None,
@@ -91,47 +96,49 @@ def index_page(made: Iterable[str]) -> str:
 
 
 def registered_list(kind: Any, title: str) -> str:
-    """What is registered, by the folder of its code."""
-    by_folder: dict[str, list[str]] = {}
-    for entry in built_in(kind):
-        module = entry.origin if kind == "experiment" else entry.target.__module__
-        path = code_path(module)
-        source = f" ({inline(entry.source)})" if entry.source else ""
-        folder = Path(path).parts[1].replace("_", " ").capitalize()
-        line = f"- [`{entry.name}`](../../{path}): {inline(entry.summary.rstrip('.'))}{source}"
-        by_folder.setdefault("" if folder.endswith(".py") else folder, []).append(line)
-    blocks = [f"## {folder}\n\n" * bool(folder) + "\n".join(lines) for folder, lines in sorted(by_folder.items())]
-    how = f"`bandits list {kind}s NAME` explains one, with its parameters."
+    """Registered names by setting, each with its summary and a link to its code."""
+    blocks = []
+    for setting, members in by_setting(built_in(kind)).items():
+        lines = [
+            f"- [`{entry.name}`](../../{code_path(entry.origin)}): {inline(entry.summary.rstrip('.'))}"
+            + (f" ({inline(entry.source)})" if entry.source else "")
+            for entry in members
+        ]
+        blocks.append(f"## {setting}\n\n" * bool(setting) + "\n".join(lines))
+    how = f"`bandits list {kind}s NAME` explains one, with its parameters; any other word searches them."
     return "\n\n".join([f"# {title}", how, *blocks]) + "\n"
 
 
 def python_list() -> str:
-    """Modules with their public names."""
+    """The names that ``bandits`` exports, in full; the other public modules with their names."""
     lines = []
-    for name, chosen in MODULES.items():
+    for name, chosen in list(MODULES.items())[1:]:
         module = importlib.import_module(name)
         path = Path(module.__file__ or "").relative_to(REFERENCE.parent.parent)
         summary = inline((module.__doc__ or "").strip().splitlines()[0].rstrip("."))
         public = ", ".join(f"`{one}`" for one in chosen or names_of(module))
         lines.append(f"- [`{name}`](../../{path}): {summary}. {public}")
-    return "\n".join(["# Python", "", "`help(NAME)` explains each in Python.", "", *lines, ""])
+    full = [block for name in exported() for block in thing_text(name, getattr(bandits, name)) if block]
+    others = "`help(NAME)` explains each of these, and so does the site that `make docs` builds."
+    blocks = ["# Python API", "## bandits", contents(exported()), *full, "## Other modules", others, "\n".join(lines)]
+    return "\n\n".join(blocks) + "\n"
 
 
 def command_line_list() -> str:
     """Commands with the first sentence of their help."""
-    lines = []
-    for name, command in commands().items():
-        summary = " ".join(inspect.cleandoc(command.help).partition("\n\n")[0].split())
-        lines.append(f"- `bandits {name}`: {inline(re.split(r'(?<=[.?]) ', summary)[0])}")
-    return "\n".join(["# Command line", "", "`bandits COMMAND --help` lists the options.", "", *lines, ""])
+    lines, by_name = [], commands()
+    for title, names in COMMAND_GROUPS.items():
+        lines += ["", f"## {title}", ""]
+        lines += [f"- `bandits {name}`: {inline(by_name[name].get_short_help_str(200))}" for name in names.split()]
+    return "\n".join(["# Command line", "", "`bandits COMMAND --help` lists the options.", *lines, ""])
 
 
 # --- what is registered
 
 
 LATE = (
-    "Every environment also takes `delay`, `batch_every`, `missing` and `window`, for rewards that arrive late or "
-    "never: see [late feedback](../late-feedback.md)."
+    "Every environment also takes `delay`, `batch_every`, `missing` and `window`: "
+    "see [delayed feedback](../delayed-feedback.md)."
 )
 
 
@@ -296,7 +303,7 @@ def parameter_text(value: Any) -> str:
 
 def python_page() -> str:
     """Public names of the modules in `MODULES`, each where it is met first."""
-    blocks = ["# Python", contents(MODULES)]
+    blocks = ["# Python API", contents(MODULES)]
     seen: set[int] = set()
     for name, chosen in MODULES.items():
         module = importlib.import_module(name)
@@ -327,6 +334,9 @@ def thing_text(name: str, thing: Any, level: str = "###") -> Iterator[str]:
     if not is_error and not getattr(thing, "_is_protocol", False):
         yield textwrap.indent(signature(name, thing), "    ")
     yield from described(inspect.getdoc(thing) or "")
+    for base in thing.__bases__[::-1] if inspect.isclass(thing) else ():  # the fields of `Problem`
+        if dataclasses.is_dataclass(base):
+            yield from described(inspect.getdoc(base) or "")
     if inspect.isclass(thing) and not is_error:
         for inner, member in vars(thing).items():
             if not inner.startswith("_") and (text := member_text(f"{name}.{inner}", member)):

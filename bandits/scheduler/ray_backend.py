@@ -24,7 +24,7 @@ from pathlib import Path
 from pickle import PickleBuffer
 from typing import Any
 
-from .. import __path__ as _homes
+from .._checkout import CHECKOUT
 from ..errors import BackendLost, UsageError
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..version import __version__
@@ -165,7 +165,7 @@ def _relay(connection: Any, address: str | None, workers: int, code: UserCode) -
         else:
             send(_failure(ray, error, task, since))
 
-    os.chdir(next(iter(_homes[1:]), os.sep))  # Ray looks for modules in this folder, which may be a run from anybody
+    os.chdir(CHECKOUT or os.sep)  # Ray looks for modules in this folder, which may be a run from anybody
     own_folder = None
     try:
         own_folder = _start(ray, address, workers)

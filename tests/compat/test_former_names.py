@@ -1,7 +1,7 @@
-"""What programs have imported from version 0.1.0 can still be imported, and takes the arguments that it took.
+"""Every public name of a released version can still be imported, and takes the arguments that it took.
 
-names_0.1.0.txt never changes. It has a line for each public module, with the names of its ``__all__``. Members follow
-their class and begin with a dot; those that classes share stand with the first. ``=`` marks arguments with a default.
+A file names_VERSION.txt never changes. It has a line for each public module, with its public names. Members follow
+their class and begin with a dot. ``=`` marks arguments with a default.
 """
 
 from __future__ import annotations
@@ -32,8 +32,10 @@ def imported(name):
 def takes(thing, arguments: list[str]) -> bool:
     """Whether these arguments can be given by name, by position, and without those that had a default."""
     function = thing.__init__ if inspect.isclass(thing) else thing
-    is_wrapped = inspect.isfunction(function) and function.__globals__["__name__"] == "bandits._compat"
+    is_wrapped = inspect.isfunction(function) and "how" in function.__code__.co_freevars
     how = inspect.getclosurevars(function).nonlocals["how"] if is_wrapped else {}
+    if is_wrapped and takes(function.__wrapped__, arguments):
+        return True
     if isinstance(how, str):
         thing, how = located(how), {}
     signature = inspect.signature(getattr(thing, "py_func", thing))
@@ -52,15 +54,16 @@ def takes(thing, arguments: list[str]) -> bool:
         return False
 
 
-def test_all_public_names_are_there_and_take_their_arguments():
+@pytest.mark.parametrize("release", sorted(Path(__file__).parent.glob("names_*.txt")), ids=lambda path: path.stem)
+def test_all_public_names_are_there_and_take_their_arguments(release):
     broken = set()
-    for line in (Path(__file__).parent / "names_0.1.0.txt").read_text().splitlines():
+    for line in release.read_text().splitlines():
         home, *words = line.split()
         module = imported(home)
         for word in words if module else ():
             name, is_called, arguments = word.removesuffix(")").partition("(")
             if not name.startswith("."):
-                top, thing = name, getattr(module, name, ...) if name in module.__all__ else ...
+                top, thing = name, getattr(module, name, ...) if name in getattr(module, "__all__", [name]) else ...
                 path, owner = name, thing
             else:
                 path, thing = top + name, getattr(owner, name[1:], ...)

@@ -1,4 +1,4 @@
-"""Which code plays: the sources of the package, and the local modules that a file imports.
+"""Source tracking: the sources of the package, and the local modules that a file imports.
 
 They are read, never run: a hash of them says whether a run goes on with the code that it began with, and their text
 travels to workers that do not see our disk. Local is what somebody may edit: modules that lie in no folder of
@@ -21,11 +21,12 @@ from functools import cache, cached_property
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
-from ... import __path__ as _homes
+from ..._checkout import CHECKOUT, FOLDERS, PACKAGE
 from ...errors import PluginError
 
 __all__ = ["Source", "engine_digest", "is_installed", "loaded_modules", "local_sources"]
 
+_HOMES = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
 _CODE = (".py", *EXTENSION_SUFFIXES)
 _SETTLED = 2 * 10**9  # ns: file systems tell edits apart that are as far from each other
 _hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of the package's files, by path
@@ -61,7 +62,7 @@ class Source:
         return hashlib.sha256(self.text).hexdigest()
 
 
-def engine_digest(homes: Sequence[str] = tuple(_homes)) -> str:
+def engine_digest(homes: Sequence[str] = _HOMES) -> str:
     """Hash of every source of the package, the same in a checkout and where its wheel is installed.
 
     Args:
@@ -69,7 +70,7 @@ def engine_digest(homes: Sequence[str] = tuple(_homes)) -> str:
     """
     home, *checkout = homes
     below = [(home, home)]
-    below += [(root, f"{root}/{folder}") for root in checkout for folder in ("agents", "environments", "experiments")]
+    below += [(root, f"{root}/{folder}") for root in checkout for folder in FOLDERS]
     files = {
         file.path[len(root) :].replace(os.sep, "/"): file for root, folder in below for file in _code_below(folder)
     }
