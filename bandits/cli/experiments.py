@@ -62,7 +62,7 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
     if changes.model is not None:
         declared = declared.with_model(changes.model)
     if changes.images is not None and changes.model is None and not declared.takes("images"):
-        raise BadParameter("--images shows your photographs to a pre-trained model: give that with --model")
+        raise BadParameter("--images needs a pre-trained model here: add --model FOLDER")
     declared, note = sized(
         declared,
         settings,

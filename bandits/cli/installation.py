@@ -1,8 +1,9 @@
-"""Commands about this installation: what it has (``list``), how fast (``bench``) and how sound it is (``doctor``)."""
+"""Commands about this installation: ``list``, ``bench`` and ``doctor``."""
 
 from __future__ import annotations
 
 import inspect
+import shlex
 import sys
 from typing import TYPE_CHECKING, Annotated, get_args
 
@@ -11,7 +12,7 @@ from typer import Argument, Exit, Option
 from .._text.labels import names_in
 from .._text.tables import print_table
 from .._text.terminal import print_json, say
-from ..errors import BadParameter
+from ..errors import BadParameter, UnknownName, did_you_mean
 from .options import AsJson, Device, Plugins
 
 if TYPE_CHECKING:
@@ -22,31 +23,45 @@ __all__ = ["bench", "doctor", "list_"]
 
 def list_(
     what: Annotated[str, Argument(help="agents, environments, experiments, trials or recipes; default: all.")] = "all",
-    name: Annotated[str | None, Argument(help="Explain only this one, with its parameters.")] = None,
+    name: Annotated[
+        str | None,
+        Argument(help="A name to explain, with its parameters; or words to search in names, summaries and settings."),
+    ] = None,
     plugin: Plugins = [],
     as_json: AsJson = False,
 ) -> None:
-    """List agents, environments, experiments, trials and recipes, or explain one of them.
+    """List, search or explain agents, environments, experiments and trials.
 
-    Example: bandits list agents
+    Example: bandits list agents knapsack
     """
-    from ..registry import Kind, entries, lookup
+    from ..registry import Kind, entries, find
+    from ._catalogue import by_setting, matching
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what != "all" and what not in kinds:
-        raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all")
+        search = f"To search them: bandits list all {shlex.quote(what)}"
+        raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all. {search}")
+    if name is not None and what != "all" and (entry := find(kinds[what], name)):
+        _explain(entry, as_json)
+        return
+    groups = {group: entries(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
-        if what == "all":
-            raise BadParameter(f"say what '{name}' is, as in: bandits list agents {name}")
-        _explain(lookup(kinds[what], name), as_json)
-        return
-    groups = {group: [*map(_record, entries(kind))] for group, kind in kinds.items() if what in (group, "all")}
+        nearest = did_you_mean(name, [entry.name for listed in groups.values() for entry in listed])
+        groups = {group: found for group, listed in groups.items() if (found := matching(listed, name))}
+        if not groups:
+            none = "nothing" if what == "all" else f"no {kinds[what]}"
+            raise UnknownName(
+                f"{none} has '{name}' in its name, summary or setting.{nearest} 'bandits list {what}' shows all; "
+                "--plugin FILE adds your own."
+            )
     if as_json:
-        print_json(groups)
+        print_json({group: [*map(_record, listed)] for group, listed in groups.items()})
         return
-    for group, records in groups.items():
-        rows = [list(record.values()) for record in records]
-        print_table(f"{group} ({len(rows)})", ["name", "what it is", "source"], rows, right=())
+    for group, listed in groups.items():
+        for setting, members in by_setting(listed).items():
+            rows = [[entry.name, entry.summary, entry.source] for entry in members]
+            title = f"{group}: {setting}" if setting else group
+            print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
 
 
 def _explain(entry: Entry, as_json: bool) -> None:
@@ -68,7 +83,9 @@ def _explain(entry: Entry, as_json: bool) -> None:
 
 
 def _record(entry: Entry) -> dict[str, str]:
-    return {"name": entry.name, "summary": entry.summary, "source": entry.source}
+    from ._catalogue import setting_of
+
+    return {"name": entry.name, "summary": entry.summary, "source": entry.source, "setting": setting_of(entry)}
 
 
 def bench(
@@ -88,7 +105,7 @@ def bench(
     device: Device = "auto",
     as_json: AsJson = False,
 ) -> None:
-    """Measure how fast this machine simulates.
+    """Benchmark the engine on this machine.
 
     The table shows nanoseconds per run-step, and the time needed just to draw the random numbers.
 

@@ -1,4 +1,4 @@
-"""What `bandits compare` prints of a neural run: the claim and what came out, what separates, and how much does not."""
+"""Output of `bandits compare` for a neural run: the claim, its outcome, and the significant differences."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What this machine has for neural experiments: packages, GPUs and what fits into them, memory, trained models."""
+"""Checks of `bandits doctor` for neural experiments: packages, GPUs, memory and trained models."""
 
 from __future__ import annotations
 

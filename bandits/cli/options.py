@@ -99,9 +99,9 @@ class TrialChanges:
         ),
     ] = field(default_factory=list)
     seed: Annotated[int | None, Option(help="Seed of all randomness.")] = None
-    set_: Annotated[list[str], Option("--set", metavar="NAME.PARAM=VALUE", help="Change a parameter.")] = field(
-        default_factory=list
-    )
+    set_: Annotated[
+        list[str], Option("--set", metavar="NAME.PARAM=VALUE", help="Set a parameter, such as ucb1.c=0.5.")
+    ] = field(default_factory=list)
     sweep: Annotated[
         list[str],
         Option(
@@ -132,11 +132,11 @@ class TrialChanges:
     ] = None
     text: Annotated[
         str | None,
-        Option(metavar="PATH", parser=path, help="For trials that read: a file or folder with text of your own."),
+        Option(metavar="PATH", parser=path, help="For language trials: a file or folder with text of your own."),
     ] = None
-    keep: Annotated[
-        int | None, Option(min=0, help="For neural trials: save the pictures of this many replications.")
-    ] = None
+    keep: Annotated[int | None, Option(min=0, help="For neural trials: save the images of this many replications.")] = (
+        None
+    )
 
 
 @dataclass(frozen=True)
@@ -148,7 +148,9 @@ class Changes(TrialChanges):
     checkpoints: Annotated[int | None, Option(help="Number of rounds to record, log-spaced.")] = None
     every: Annotated[int | None, Option(help="Record every N-th round instead.")] = None
     pulls: Annotated[bool, Option("--pulls", help="Record how often each arm was played.")] = False
-    per_learner: Annotated[bool, Option("--per-learner", help="Log each learner of a population separately.")] = False
+    per_learner: Annotated[bool, Option("--per-learner", help="Multi-agent settings: log each learner separately.")] = (
+        False
+    )
     shuffle_arms: Annotated[
         bool, Option("--shuffle-arms", help="Put the arms in a new random order in every replication.")
     ] = False
@@ -163,7 +165,7 @@ class Changes(TrialChanges):
             help="Delay rewards by this many rounds: a number, exponential:MEAN, or a file with delays to draw from.",
         ),
     ] = None
-    batch_every: Annotated[int | None, Option(help="Give agents their rewards only every N rounds.")] = None
+    batch_every: Annotated[int | None, Option(help="Batched feedback: deliver rewards every N rounds.")] = None
     missing: Annotated[
         float | None,
         Option(parser=share("--missing"), metavar="SHARE", help="Fraction of the rewards that never arrive."),

@@ -1,4 +1,4 @@
-"""Commands that read what runs logged: ``show``, ``compare``, ``export``, ``plot``, ``report`` and ``watch``."""
+"""Commands that analyse runs: ``show``, ``compare``, ``export``, ``plot``, ``report`` and ``watch``."""
 
 from __future__ import annotations
 
@@ -83,7 +83,7 @@ def show(
         str | None,
         Option(
             metavar="MODEL",
-            help="For neural runs: measure the pictures that were kept. 'lpips' is LPIPS; an image model, such as "
+            help="For neural runs: score the images that were kept. 'lpips' is LPIPS; an image model, such as "
             "facebook/dinov2-small, or 'inception' gives KID.",
         ),
     ] = None,
@@ -110,7 +110,7 @@ def show(
         return
     if judge is not None:
         if isinstance(opened, Log):
-            raise BadParameter("--judge works only with neural runs that kept pictures")
+            raise BadParameter("--judge works only with neural runs that kept images (run --keep)")
         from ..neural.picture_metrics import judge_pictures
 
         scores = judge_pictures(opened, judge)
@@ -150,11 +150,11 @@ def compare(
             help="For neural runs: compare only with this variant; 'all' compares every pair. Default: as declared.",
         ),
     ] = None,
-    alpha: Annotated[float, Option(help="Largest probability of a wrong claim about any pair.")] = 0.05,
+    alpha: Annotated[float, Option(help="Family-wise error rate over all pairs.")] = 0.05,
     all_pairs: Annotated[bool, Option("--all", help="Print every pair. By default, long lists are shortened.")] = False,
     as_json: AsJson = False,
 ) -> None:
-    """Compare every pair of agents, and say which is better.
+    """Test every pair of agents for a significant difference.
 
     Agents are compared in each replication, and p-values are corrected for the number of pairs. If there are many
     pairs, only those of the best agent are printed. For neural runs, this compares the variants of each task, and

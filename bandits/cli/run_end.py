@@ -1,4 +1,4 @@
-"""What commands print when a run has ended: its table, where it lies, and what failed or was left out."""
+"""Output at the end of a run: its table, its path, and the cells that failed or were left out."""
 
 from __future__ import annotations
 

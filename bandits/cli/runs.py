@@ -1,4 +1,4 @@
-"""Commands that play: ``run``, ``resume`` and ``verify``; and ``merge``, for what was played apart."""
+"""Commands that simulate: ``run``, ``resume``, ``verify`` and ``merge``."""
 
 from __future__ import annotations
 
@@ -30,16 +30,14 @@ class Stopping:
         bool,
         Option(
             "--until-separated",
-            help="Compare agents after R, 2R, 4R, ... replications, and stop when every pair is separated.",
+            help="Compare agents after R, 2R, 4R, ... replications, and stop when every pair differs significantly.",
         ),
     ] = False
     max_replications: Annotated[
         int | None,
         Option(help="With --until-separated: maximum number of replications; default: 64 times --replications."),
     ] = None
-    alpha: Annotated[
-        float | None, Option(help="With --until-separated: largest probability of any wrong claim; default: 0.05.")
-    ] = None
+    alpha: Annotated[float | None, Option(help="With --until-separated: family-wise error rate; default: 0.05.")] = None
     margin: Annotated[
         float | None,
         Option(help="With --until-separated: treat agents as equal if their regret differs by less than this."),
@@ -116,7 +114,9 @@ def run(
         settings = replace(settings, part=_part(part))
     if dry_run:
         if stopping.until_separated:
-            raise BadParameter("use either --dry-run or --until-separated, not both: nobody knows when that stops")
+            raise BadParameter(
+                "use either --dry-run or --until-separated, not both: its length is not known in advance"
+            )
         _say_costs(declared, settings, batch, display)
         return
     if stopping.until_separated:
@@ -200,7 +200,7 @@ def merge(
     ],
     out: Annotated[str, Option(metavar="FOLDER", parser=path, help="New folder for the whole run.")],
 ) -> None:
-    """Join runs that were played apart: with other replications, agents, environments or seeds.
+    """Merge runs with other replications, agents, environments or seeds.
 
     Example: bandits merge results/part-* --out results/whole
     """
@@ -221,7 +221,7 @@ def verify(
     plugin: Plugins = [],
     as_json: AsJson = False,
 ) -> None:
-    """Play some replications again, and compare every bit with the log.
+    """Replay some replications, and compare every bit with the log.
 
     Neural trials are replayed in their original batches. On another device or with another version of torch, relative
     differences up to 1e-5 are allowed. If you have moved the model, images or text of a run, say where they are now.

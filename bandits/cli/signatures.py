@@ -1,4 +1,4 @@
-"""What typer is shown of a command: groups of options spelled out, and whole numbers read as people type them."""
+"""Command signatures for typer: dataclasses expanded into options, and integers parsed as people type them."""
 
 from __future__ import annotations
 

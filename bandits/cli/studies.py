@@ -1,4 +1,4 @@
-"""Commands that put one question to a study: ``abtest``, ``choose``, ``clicks``, ``bound``, ``failures``, ``predict``.
+"""Commands of the applications: ``abtest``, ``choose``, ``clicks``, ``bound``, ``failures``, ``predict``.
 
 The studies lie below `cli`. Each gives its result as plain data for ``--json``, and as lines and tables for people.
 """
@@ -121,16 +121,21 @@ def abtest(
         Option(parser=share("--weekend"), metavar="SHARE", help="Conversion rate at weekends, relative to other days."),
     ] = 1.0,
     alpha: Annotated[
-        float, Option(parser=share("--alpha"), metavar="SHARE", help="Accepted probability of a false alarm.")
+        float,
+        Option(
+            parser=share("--alpha"),
+            metavar="SHARE",
+            help="Significance level: accepted probability of a false positive.",
+        ),
     ] = 0.05,
     replications: Annotated[int, Option(min=2, help="Number of simulated tests.")] = 2000,
     seed: Seed = 0,
     as_json: AsJson = False,
 ) -> None:
-    """Who won my A/B test, and how sure? Without a file: plan one.
+    """Analyse the results of an A/B test, or plan one.
 
-    A plan compares what A/B tests and bandits would cost on your page, and how reliable their answers are, such as
-    bandits abtest --rates 3%,3.3%,3.6% --daily-visitors 2000 --days 28
+    Without a file, the test is planned. A plan compares what A/B tests and bandits would cost on your page, and how
+    reliable their answers are, such as bandits abtest --rates 3%,3.3%,3.6% --daily-visitors 2000 --days 28
 
     Example: bandits abtest results.csv
     """
@@ -168,7 +173,7 @@ def choose(
     *,
     playing: Playing,
 ) -> None:
-    """Which algorithm suits my problem? Play many random problems of its kind with each.
+    """Select an algorithm: rank agents on random instances of your problem.
 
     Example: bandits choose --arms 10 --rates 1%,5% --visitors 20000
     """
@@ -199,7 +204,7 @@ def clicks(
         ),
     ] = None,
     position: Annotated[
-        str | None, Option(metavar="COLUMN", help="If a page shows several things, a row for each: its place.")
+        str | None, Option(metavar="COLUMN", help="If a page shows several things, a row for each: its position.")
     ] = None,
     features: Annotated[
         str | None,
@@ -213,7 +218,7 @@ def clicks(
     *,
     playing: Playing,
 ) -> None:
-    """Which arm is best on my clicks, and would a policy that learns do better? Replay a log.
+    """Evaluate arms and policies offline, on a log of clicks.
 
     Example: bandits clicks clicks.csv --action article --reward click --propensity p
     """
@@ -253,7 +258,7 @@ def bound(
     ] = "lp",
     as_json: AsJson = False,
 ) -> None:
-    """Print the lower bound for Gaussian arms with side observations.
+    """Solve the LP of the regret lower bound for Gaussian side information.
 
     It also prints how often each arm should be played.
 
@@ -282,7 +287,7 @@ def failures(
     decimal: Decimal = None,
     as_json: AsJson = False,
 ) -> None:
-    """Which kind of input does my classifier get wrong, and what should I check next?
+    """Discover a classifier's error patterns, and rows to label next.
 
     Example: bandits failures answers.csv --guess guess --label truth
     """
@@ -309,7 +314,7 @@ def predict(
     ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Which rows do I measure, so that a model predicts all others? And what does it predict?
+    """Choose rows to measure by active learning, and predict the others.
 
     Example: bandits predict settings.csv --label strength --count 50 --out predicted.csv
     """

@@ -1,4 +1,4 @@
-"""What commands print of a run: summaries, comparisons, and what `verify` finds."""
+"""Terminal tables of a run: summaries, comparisons, and the findings of `verify`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Curves made of letters: Braille dots, two by four of them to a letter."""
+"""Line plots for the terminal, in Braille characters of two by four dots."""
 
 from __future__ import annotations
 

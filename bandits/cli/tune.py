@@ -1,4 +1,4 @@
-"""The command ``tune``: the best settings of a command or a function, or the best trial of a neural experiment."""
+"""The command ``tune``: hyperparameter search over a command, a function or the trials of a neural experiment."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def tune(
             help="A command with placeholders such as {lr}, a Python function, or an experiment by its name or file.",
         ),
     ],
-    budget: Annotated[int, Option(min=1, help="Number of replications of all trials together, or of tries.")],
+    budget: Annotated[int, Option(min=1, help="Number of replications of all trials together, or of evaluations.")],
     changes: TrialChanges,
     execution: Execution,
     display: Display,
@@ -50,10 +50,11 @@ def tune(
     batch: Batch = None,
     plugin: Plugins = [],
 ) -> None:
-    """Find the best settings of any command or function, or the best trial of a neural experiment, on a budget.
+    """Tune hyperparameters of a command, a function or neural trials.
 
-    A command has placeholders for its settings, such as {lr}, and {seed} if it takes a seed. The last number that it
-    prints counts, or the one after --metric; of a function, what it returns. --workers says how many tries run at once.
+    A command has placeholders for its hyperparameters, such as {lr}, and {seed} if it takes a seed. The objective is
+    the last number that it prints, or the one after --metric; of a function, what it returns. --workers sets the
+    number of parallel evaluations.
 
     Example: bandits tune 'python train.py --lr {lr}' --sweep lr=0.0001..0.1 --goal min --budget 60
 
@@ -70,11 +71,13 @@ def tune(
     settings = execution.settings()
     declared, remarks = with_changes(find_experiment(target), Changes(**vars(changes)), settings)
     if not isinstance(declared, NeuralExperiment):
-        raise BadParameter(f"'{declared.name}' is no neural experiment: for agents, run it with --until-separated")
+        raise BadParameter(
+            f"'{declared.name}' is not a neural experiment. Compare its agents with run --until-separated"
+        )
     for line in remarks:
         remark(line)
     if metric is None or goal is not None:
-        raise BadParameter("of an experiment, name the --metric; the class of its trials says what is better")
+        raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
     player, progress = _agent(by or "sequential_halving"), partial(display.progress, declared)
     tuned = tune_trials(declared, metric, budget, player, out, settings, progress, batch)
     spent = {trial.label: n for trial, n in zip(declared.cells(), tuned.spent, strict=True)}
@@ -112,7 +115,9 @@ def _search(
     function = Command(target, metric) if "{" in target else _function(target)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
-            raise BadParameter(f"--{name.rstrip('_')} is for experiments; a command has its settings in its text")
+            raise BadParameter(
+                f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
+            )
     ranges = dict(map(_setting, changes.sweep))
     if isinstance(function, Command):
         function.check(ranges)
@@ -128,7 +133,7 @@ def _search(
             function, ranges, tries=budget, goal=goal, by=by, at_once=at_once, seed=seed, out=out, tell=tell
         )
     except KeyboardInterrupt:
-        raise BanditsError(f"interrupted: the same command with --out {shlex.quote(out)} goes on") from None
+        raise BanditsError(f"interrupted. To continue, repeat the command with --out {shlex.quote(out)}") from None
     if display.as_json:
         best = None if result.best is None else asdict(result.best)
         print_json({"best": best, "again": result.again, "tries": len(result.tries), "run": out})

@@ -5,6 +5,7 @@ Both leave a run folder whose status is "complete", "part" (of an array), "faile
 
 from __future__ import annotations
 
+import logging
 import signal
 import time
 from collections.abc import Mapping, Sequence
@@ -32,6 +33,8 @@ from .declarations import planned, reopen
 from .provenance import code_states, commit, machine, plugin_facts, versions
 
 __all__ = ["Run", "extend", "resume", "start"]
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -232,6 +235,7 @@ class _Writer:
                 folder.write_facts(facts)
                 written_at = time.monotonic()
 
+        _log.info("run %s: %d cells, %s", folder.place, len(cells), self.settings)
         outcome = Outcome()
         with terminate_as_interrupt():
             try:
@@ -251,6 +255,7 @@ class _Writer:
             with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
                 self._note_the_end(outcome, begun)
                 write_timing(outcome, now=True)
+        _log.info("run %s: %s after %.1f s", folder.place, facts["status"], facts["wall_s"])
         return Run(folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting)
 
     def _note_the_end(self, outcome: Outcome, begun: float) -> None:

@@ -6,6 +6,7 @@ encoded log rows or a failure in words; no exception object crosses a process bo
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing, nullcontext
 from dataclasses import replace
@@ -22,6 +23,8 @@ from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
 
 __all__ = ["RayBackend", "Task", "choose_backend", "run_tasks"]
+
+_log = logging.getLogger(__name__)
 
 POOL_SECONDS = 6.0  # predicted core seconds from which starting a pool pays
 
@@ -61,6 +64,7 @@ def run_tasks(
     while queue:
         name = choose_backend(settings, queue.seconds, isolated)
         workers = 1 if name == "serial" else settings.worker_count
+        _log.info("%s backend, workers: %d", name, workers)
         if name != "serial":
             predicted = "" if queue.guessed or not queue.seconds else f", about {duration(queue.seconds / workers)}"
             say(f"{name} backend{predicted}")

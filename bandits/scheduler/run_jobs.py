@@ -6,6 +6,7 @@ costs its own cell only.
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -24,6 +25,8 @@ from .task_queue import TaskQueue
 from .tasks import Result
 
 __all__ = ["Failure", "Outcome", "run_jobs", "total_timing"]
+
+_log = logging.getLogger(__name__)
 
 _SHORT_WAIT_S = 2.0  # needs no explanation
 
@@ -119,6 +122,7 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
     if result.data is None:
         failure = Failure(key, task.job.label, task.first, task.count, result.cause or "unknown", result.details)
         outcome.failures.append(failure)
+        _log.info("failed: %s", failure)
         progress.fail(key, str(failure))
         return
     for note in result.facts.get("notes", ()):
@@ -130,6 +134,7 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
     if result.tensors is not None:
         folder.write_tensors(key, task.first, task.count, result.tensors)
     folder.write_part(key, task.first, task.count, result.data)
+    _log.debug("%s: %s written, after %.2f s", task.job.label, task.what, result.seconds)
     spent = outcome.timing.setdefault(key, {"seconds": 0.0, "replications": 0})
     spent["seconds"] += result.seconds
     spent["replications"] += task.count

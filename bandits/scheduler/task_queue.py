@@ -8,6 +8,7 @@ where it runs, or in which order.
 
 from __future__ import annotations
 
+import logging
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -18,6 +19,8 @@ from .jobs import Estimate, Job
 from .tasks import Result, Task
 
 __all__ = ["MAX_ROWS", "TaskQueue", "cut", "task_seconds"]
+
+_log = logging.getLogger(__name__)
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
@@ -173,6 +176,7 @@ class TaskQueue:
         if backlog is None:  # the job has failed meanwhile
             return result if result.data is not None else None
         if result.died:
+            _log.info("%s: the worker of %s died: %s", task.job.label, task.what, result.cause)
             if self._try_again(task):
                 return None
             cause = f"{task.what}: the worker process died {MAX_ATTEMPTS} times: {result.cause}"
@@ -180,6 +184,7 @@ class TaskQueue:
         backlog.running -= 1
         if result.estimate is not None:
             backlog.estimate = result.estimate
+            _log.debug("%s: estimated %.3g s for each replication", task.job.label, result.estimate.seconds)
             self._measuring_s.append(time.monotonic() - since)
             return None
         if result.data is None:

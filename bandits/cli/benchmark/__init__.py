@@ -1,1 +1,1 @@
-"""How fast this machine plays: the standard workloads, many arms, and neural jobs."""
+"""Benchmarks of ``bandits bench``: the standard workloads, many arms, and neural jobs."""

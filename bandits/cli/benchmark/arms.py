@@ -1,4 +1,4 @@
-"""How the time of a round grows with the number of arms: it should grow no faster than the arms do."""
+"""Benchmark of the time of a round against the number of arms, which should be at most linear."""
 
 from __future__ import annotations
 
