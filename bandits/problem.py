@@ -1,4 +1,4 @@
-"""What an agent may know of its environment before the first round, and what it sees after each."""
+"""The problem description that an agent gets before the first round, and the feedback after each round."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ __all__ = ["Arms", "Context", "Feedback", "Population", "Problem", "Rewards", "T
 
 @dataclass(frozen=True, kw_only=True)
 class Context:
-    """What an agent may know about contexts before the first round.
+    """The shape and bounds of the contexts of a contextual bandit, known before the first round.
 
     Attributes:
         n_features: Number of features d, at least 1.
@@ -31,6 +31,12 @@ class Context:
         feature_norm: Largest norm L of a feature vector; None if unknown.
         feature_range: Interval that contains every feature; None if unknown.
         parameter_norm: Largest norm S of the parameter of a linear model; None if unknown, or if means are not linear.
+
+    Example:
+        >>> from bandits import Context, Problem
+        >>> context = Context(n_features=5, per_arm=True, feature_norm=1.0)
+        >>> Problem(n_arms=10, context=context).context.n_features
+        5
     """
 
     n_features: int
@@ -43,26 +49,29 @@ class Context:
 
 @dataclass(frozen=True, kw_only=True)
 class Arms:
-    """The arms of a problem, and what an action can be.
+    """The action space of a problem.
 
     Attributes:
         n_arms: Number of arms K.
         arm_values: The number that each arm stands for, such as a parameter to tune, shape (K,), or several, such as
             the embedding of a text, (K, n); None if arms have no numbers.
-        arm_groups: Which group each arm belongs to, such as what a classifier takes it for, int64 (K,); None if there
-            are none.
-        box: Lowest and highest value of each coordinate, (d, 2), if an action is a point. There is then one arm, and
-            the agent says the point: see ``chooses_points`` of `Abilities`. None if an action is an arm.
-        absent: ``absent(t)`` says which arms are not there in round t: bool, (K, B), or (K, 1) if replications do not
-            differ. Agents without ``leaves_out_arms = True`` cannot play this. None if all arms are always there.
-        n_options: Number of options N, if an arm is a pair of them: arm ``i N + j`` compares option i with option j,
-            and the feedback, a "preference", is 1 if i is preferred, else 0. None if an arm is one option.
-        n_places: Number of places M, if an action is a list of different arms, the best first: int64 (M, B), with -1
-            for an empty place. `Feedback.observations` (M, B) then says what each place showed, and NaN where nobody
-            looked; ``reward_range`` is that of one arm. None if an action is one arm.
-        lists: The lists that are allowed, (S, M), filled up with -1; None if any M different arms are one.
-        looks: Probability that somebody looks at each place, (M,), not increasing; None if it is not known.
-        prices: What each arm brings if it is bought, (K,), where a visitor buys one of a list at most; else None.
+        arm_groups: The group of each arm, such as the class that a classifier predicts, int64 (K,); None if there are
+            none.
+        box: Lower and upper bound of each coordinate, (d, 2), if an action is a point. There is then one arm, and the
+            agent chooses the point: see ``chooses_points`` of `Abilities`. None if an action is an arm.
+        absent: Sleeping arms: ``absent(t)`` marks the arms that are unavailable in round t, as bool (K, B), or (K, 1)
+            if replications do not differ. Only agents with ``leaves_out_arms = True`` can play this. None if all arms
+            are always available.
+        n_options: Number of options N of a dueling bandit, where an arm is a pair: arm ``i N + j`` compares option i
+            with option j, and the feedback, a "preference", is 1 if i is preferred, else 0. None if an arm is one
+            option.
+        n_places: Slate size M, if an action is a slate of different arms, the best first: int64 (M, B), with -1 for an
+            empty position. `Feedback.observations` (M, B) then has the outcome at each position, and NaN where it was
+            not observed; ``reward_range`` is that of one arm. None if an action is one arm.
+        lists: The feasible slates (super-arms), (S, M), padded with -1; None if any M different arms are feasible.
+        looks: Examination probability of each position, (M,), non-increasing; None if it is not known.
+        prices: Price of each arm, (K,), in an assortment problem, where at most one arm of a slate is bought; else
+            None.
     """
 
     n_arms: int
@@ -77,13 +86,13 @@ class Arms:
     prices: FloatArray | None = None
 
     def best_list(self, values: FloatArray) -> IntArray:
-        """The list to play if the arms had these values: (K, B) to int64 (M, B), the largest value first."""
+        """Return the best slate for these values of the arms: (K, B) to int64 (M, B), the largest value first."""
         return best_arms(values, self.n_places or 1) if self.lists is None else best_of(values, self.lists)
 
 
 @dataclass(frozen=True, kw_only=True)
 class Rewards:
-    """What an agent sees after a round.
+    """The feedback model of a problem: rewards, side observations and resource costs.
 
     Attributes:
         feedback: Meaning of `Feedback.reward`. "reward" is the reward of the arm played. Environments may use other
@@ -91,11 +100,12 @@ class Rewards:
         noise_sd: Standard deviation of each arm's Gaussian reward noise, given the context, shape (K,); None if rewards
             are not Gaussian or the noise is unknown.
         reward_range: Interval that contains every reward; None if rewards are unbounded.
-        observation_sd: Side observations, shape (K, K). Playing the arm of the row shows the arm of the column with
-            Gaussian noise of this standard deviation; infinity means that it is not shown. None if only rewards are
-            seen.
-        budgets: How much of each resource may be spent until the horizon, (D,). A round spends at most 1 of each, as
-            `Feedback.costs` says, and the last arm is to skip the round. None if playing costs nothing.
+        observation_sd: Noise matrix of side observations (the weighted feedback graph), shape (K, K). Playing the arm
+            of the row reveals the arm of the column with Gaussian noise of this standard deviation; infinity means that
+            it is not observed. None if only rewards are observed.
+        budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
+            most 1 of each, as `Feedback.costs` reports, and the last arm skips the round. None if playing costs
+            nothing.
     """
 
     feedback: str = "reward"
@@ -114,12 +124,12 @@ class Rewards:
 
 @dataclass(frozen=True, kw_only=True)
 class Population:
-    """Learners who play at the same time; all None for a single learner.
+    """The multi-agent part of a problem: learners that play at the same time; all None for a single learner.
 
     Attributes:
         n_learners: Number of learners N.
-        network: The only way for learners to exchange messages.
-        design: What the designer of a population knows when assigning arms and peers.
+        network: The gossip network, which is the only way for learners to exchange messages.
+        design: The assignment of learners to bandits, for setting up arms and peer groups.
         bandit: The bandit that each learner plays, shape (N,). Only for agents with ``knows_bandits = True``.
         play_in_turn: ``play_in_turn(t, learners, arm)`` plays the arms (G, B) of some learners (G,) before the others
             and returns their rewards. `Agent.act` must then return the same arms. Only for agents with
@@ -135,12 +145,12 @@ class Population:
 
 @dataclass(frozen=True, kw_only=True)
 class Truth:
-    """What only agents with ``is_oracle = True`` are told; None if the environment does not know it.
+    """Oracle information, only for agents with ``is_oracle = True``; None if the environment does not know it.
 
     Attributes:
         best_action: Returns the best action of a round.
-        informed_action: Returns the best action that the context of a round can tell, if it differs from the best.
-        best_single_arm: Returns the arm that brings most if it is played in every round, whatever the context.
+        informed_action: Returns the best action given only the context of a round, if it differs from the best.
+        best_single_arm: Returns the best fixed arm: the one with the largest mean reward over all contexts.
     """
 
     best_action: Callable[[int], IntArray] | None = None
@@ -150,14 +160,32 @@ class Truth:
 
 @dataclass(frozen=True, kw_only=True)
 class Problem(Truth, Population, Rewards, Arms):
-    """What an agent may know about its environment, in one object. This does not include the means.
+    """The description of a bandit problem that an agent gets before the first round. It does not include the means.
+
+    An environment sets it as its attribute ``problem``. All fields are keyword-only, and only ``n_arms`` is required.
+    Besides those below, it inherits these fields from the classes of `bandits.problem` that describe them:
+
+    - `Arms`: ``arm_values``, ``arm_groups``, ``box``, ``absent``, ``n_options``, ``n_places``, ``lists``, ``looks``,
+      ``prices``.
+    - `Rewards`: ``feedback``, ``observation_sd``, ``budgets``.
+    - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``.
+    - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 
     Attributes:
-        context: Facts about contexts; None if there are none.
-        episode: Rounds of an episode, if an action changes the state of the next round: a Markov decision process. The
-            context is then the state, one of d, as a vector with a single 1. The first round of an episode starts
-            anew. None if what happens in a round does not depend on earlier actions.
+        n_arms: Number of arms K.
+        reward_range: Interval that contains every reward; None if rewards are unbounded.
+        noise_sd: Standard deviation of each arm's Gaussian noise, shape (K,); None if it is unknown or not Gaussian.
+        context: Shape and bounds of the contexts; None if there are none.
+        episode: Episode length of a Markov decision process, in which an action changes the next state. The context is
+            then the state, one of d, as a one-hot vector. The state is reset in the first round of each episode. None
+            if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
+
+    Example:
+        >>> from bandits import Problem
+        >>> problem = Problem(n_arms=3, reward_range=(0.0, 1.0))
+        >>> problem.n_arms, problem.context
+        (3, None)
     """
 
     context: Context | None = None
@@ -166,7 +194,7 @@ class Problem(Truth, Population, Rewards, Arms):
 
 
 def lists_of(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: int = 0) -> IntArray:
-    """Allowed lists as rows of one length, (S, M), filled up with -1; M is at least ``n_places``.
+    """Return the feasible slates as rows of one length, (S, M), padded with -1; M is at least ``n_places``.
 
     Raises:
         ValueError: One of them is no list of different arms, or there is none.
@@ -183,17 +211,25 @@ def lists_of(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: i
 
 @dataclass(slots=True)
 class Feedback:
-    """What the environment returns after a round.
+    """The rewards, regret and observations that an environment returns after a round.
 
     The environment may reuse the arrays in the next round: copy what you keep.
 
     Attributes:
-        reward: Reward of the action in each replication, shape (B,), or (N, B) in a population.
-        regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if nobody knows. It
-            is for the log. Agents must not read it, and a test checks that they do not.
-        observations: What each arm showed, shape (K, B), and 0 if nothing; for a list, what each place showed, shape
-            (M, B), and NaN if nobody looked. None without either.
-        costs: What the round has spent of each resource of `Problem.budgets`, shape (D, B); None without budgets.
+        reward: Reward of the action in each replication, shape (B,), or (N, B) for N learners.
+        regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if it is unknown.
+            It is for the log. Agents must not read it, and a test checks that they do not.
+        observations: Side observations of each arm, shape (K, B), with 0 where unobserved. For a slate, the outcome at
+            each position, shape (M, B), with NaN where unobserved. None without either.
+        costs: Consumption of each resource of `Problem.budgets` in this round, shape (D, B); None without budgets.
+
+    Example:
+        >>> import numpy as np
+        >>> from bandits import Feedback
+        >>> means, action = np.array([0.25, 0.75]), np.array([0, 1, 1])  # three replications
+        >>> feedback = Feedback(reward=np.array([0.0, 1.0, 0.0]), regret=means.max() - means[action])
+        >>> feedback.regret.tolist()
+        [0.5, 0.0, 0.0]
     """
 
     reward: FloatArray
@@ -202,7 +238,7 @@ class Feedback:
     costs: FloatArray | None = None
 
     def seen(self, action: IntArray) -> tuple[IntArray, FloatArray, IntArray]:
-        """Of a list (M, B), what was seen: arms, what they showed, and their replications, each (n,)."""
+        """Return the observed positions of a slate (M, B): their arms, outcomes and replications, each (n,)."""
         assert self.observations is not None  # lists have them
         place, lane = np.nonzero(~np.isnan(self.observations))
         return action[place, lane], self.observations[place, lane], lane.copy()  # contiguous, as kernels expect

@@ -1,11 +1,14 @@
-"""Environments, one file per setting. Import from here, never from a file: ``from bandits.environments import ...``."""
+"""Environments, in one folder per setting.
+
+Import the classes from this package: ``from bandits.environments import Bernoulli``.
+"""
 
 from __future__ import annotations
 
 import sys
 
 if __name__ != "bandits.environments":
-    raise ImportError("import bandits.environments: the bare name 'environments' is only a folder of the checkout")
+    raise ImportError("'environments' is only a folder of the checkout. Import bandits.environments instead.")
 
 from bandits.registry import export_folder
 

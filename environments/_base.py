@@ -1,4 +1,4 @@
-"""What environments have unless they say otherwise."""
+"""Base classes with the default methods of an environment."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ def within(name: str, value: int, low: int, high: int, reason: str = "") -> int:
 def implied(name: str, stated: int | None, size: int, source: str) -> int:
     """A size that follows from another parameter, ``source``, and must not be stated otherwise."""
     if stated not in (None, size):
-        raise ValueError(f"{name} is {stated} but {source} says {size}: leave {name} out")
+        raise ValueError(f"{name} is {stated}, but {source} implies {size}: leave {name} out")
     return size
 
 

@@ -1,1 +1,1 @@
-"""Lower bounds on regret: the program that says how often each arm must be seen, and its solvers."""
+"""Lower bounds on regret and sample complexity, and solvers for their linear programs (LPs)."""

@@ -1,4 +1,4 @@
-"""Which articles to offer where a visitor buys at most one of them, if all attractions and prices are known.
+"""Optimal assortments under the multinomial logit (MNL) model, for known attractions and prices.
 
 With attractions v, and 1 for buying nothing, a visitor who sees the articles S buys article k of them with probability
 ``v[k] / (1 + sum of v over S)``: the multinomial logit model.
@@ -40,10 +40,10 @@ def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> No
 
 
 def best_assortment(attraction: FloatArray, prices: FloatArray, n_places: int) -> IntArray:
-    """The list of at most M articles that brings most on average: (K, B) and (K,) to (M, B), with -1 for empty places.
+    """Find the assortment of at most M articles with the largest expected revenue: (K, B) and (K,) to (M, B).
 
-    An article is worth a place if its price is above what the whole list brings, z. So take the articles with the
-    largest ``v (price - z)``, as long as that is positive, find out what they bring, and begin again with that z.
+    Empty positions are -1. An article is worth offering if its price is above the revenue z of the whole assortment. So
+    take the articles with the largest positive ``v (price - z)``, compute their revenue, and repeat with that z.
     """
     best = np.empty((n_places, attraction.shape[1]), dtype=np.int64)
     _find_best(attraction, prices, best)

@@ -1,4 +1,4 @@
-"""How many samples it takes to find the best arm with a given probability (Garivier and Kaufmann, 2016).
+"""Sample complexity of best-arm identification with fixed confidence (Garivier and Kaufmann, 2016).
 
 Any agent that names the best arm, wrongly with probability at most delta, needs on average at least
 
@@ -155,10 +155,10 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
 
 
 def fewest_samples(means: FloatArray, delta: float, sd: float | None = None) -> float:
-    """The lower bound above: mean number of samples of any agent that errs with probability at most delta."""
+    """Lower bound on the expected number of samples of any agent that errs with probability at most delta."""
     return characteristic_time(means, sd)[0] * information_needed(delta)
 
 
 def information_needed(delta: float) -> float:
-    """What samples must tell against each wrong answer, ``kl(delta, 1 - delta)``; nothing if a guess errs as rarely."""
+    """Information needed against each alternative, ``kl(delta, 1 - delta)``; 0 if delta is at least 1/2."""
     return float(divergence(delta, 1.0 - delta, 0.0)) if delta < 0.5 else 0.0

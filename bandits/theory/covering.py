@@ -1,4 +1,4 @@
-"""One covering program, solved and certified: by our simplex, by HiGHS, or in rational arithmetic.
+"""Solve and certify one covering linear program: by our simplex, by HiGHS, or in rational arithmetic.
 
 minimise  cost . c   subject to   matrix c >= need,  c >= 0,    cost, need > 0
 """

@@ -1,4 +1,4 @@
-"""What regret information costs: the lower bound for Gaussian bandits with side observations, and its allocation.
+"""The linear program (LP) of the regret lower bound for Gaussian bandits with side observations.
 
 Playing arm i shows arm j with standard deviation ``sigma[i, j]``: precision ``P[i, j] = 1 / sigma[i, j]^2``, 0 where
 sigma is infinite. With gaps D and best arm i*, every consistent policy has ``liminf regret(T) / ln T >= C``, where
@@ -6,17 +6,17 @@ sigma is infinite. With gaps D and best arm i*, every consistent policy has ``li
     C = min  sum_i D[i] c[i]   subject to   sum_i P[i, j] c[i] >= 2 / D[j]^2   for every j != i*
                                             sum_i P[i, i*] c[i] >= 2 / Dmin^2
 
-and c[i] ln T plays of arm i are what the bound spends on it. Plays of i* are free, so only arms that it does not see
-ask for anything. The dual, ``max sum_j b[j] y[j]`` subject to ``sum_j P[i, j] y[j] <= D[i]``, prices each arm's
-information and certifies the solution.
+and an asymptotically optimal policy plays arm i about c[i] ln T times. Plays of i* cost no regret, so only the arms
+that it does not observe constrain the solution. The dual, ``max sum_j b[j] y[j]`` subject to
+``sum_j P[i, j] y[j] <= D[i]``, prices each arm's information and certifies the solution.
 
 Where the best arm sees itself this program is the exact Graves-Lai constant. Where it does not, an alternative may
 lower i* and raise j together, and the exact constraints are ``1 / w[j] + 1 / w[i*] <= D[j]^2 / 2`` with
 ``w[j] = sum_i P[i, j] c[i]`` (1 / w[j] = 0 where i* sees j): between once and twice the program's value. For a fixed
 u = w[i*] that is a program of the first kind, convex in u, and the dual gives its derivative, which we bisect.
 
-The program is our re-derivation of the form published by Wu, Gyorgy and Szepesvari (2015) and Atsidakou et al. (2022);
-the constant of a best arm that does not see itself is derived here.
+Provenance: the program is our re-derivation of the form published by Wu, Gyorgy and Szepesvari (2015) and Atsidakou et
+al. (2022); the constant of a best arm that does not see itself is derived here.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online learning with Gaussian payoffs and side observations", NeurIPS 2015.
@@ -74,7 +74,7 @@ class InformationBound:
 
 
 def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> InformationBound:
-    """Compute the lower bound of an instance.
+    """Compute the asymptotic regret lower bound of an instance with Gaussian side observations.
 
     Means that differ by no more than rounding count as equal. Where several arms are best all their plays are free, and
     the linear program asks for no information on them. The exact constant is infinite if no best arm shows one of them:
@@ -132,7 +132,9 @@ def gaps(means: FloatArray) -> FloatArray:
     with np.errstate(over="ignore"):
         gap: FloatArray = means.max() - means
     if not np.isfinite(gap.max()):
-        raise ValueError(f"means range over more than a double holds: from {means.min():g} to {means.max():g}")
+        raise ValueError(
+            f"the range of the means, from {means.min():g} to {means.max():g}, overflows a double. Rescale them."
+        )
     gap[gap <= 4 * np.spacing(np.abs(means).max())] = 0.0
     return gap
 
@@ -149,13 +151,13 @@ def precisions(sigma: ArrayLike) -> FloatArray:
 
 
 class WarmSimplex:
-    """Allocation programs of a batch, solved again and again as the estimates move.
+    """Warm-started simplex solver for the allocation LPs of a batch, which are solved again as the estimates change.
 
     Each lane keeps the tableau of its last program, so that a new estimate mostly costs a check and rarely a step. What
-    a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps
-    of the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that nobody sees are
-    left out, as are those that somebody sees without noise, for whom one play is enough. Every solution is checked
-    against its dual; where the check fails, the lane starts afresh, then asks HiGHS, then exact arithmetic.
+    a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps of
+    the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that are never observed
+    are left out, as are those of arms that can be observed without noise, for which one play is enough. Every solution
+    is checked against its dual; where the check fails, the lane starts afresh, then asks HiGHS, then exact arithmetic.
 
     Args:
         precision: ``1 / sigma^2``, shape (K, K), row played, column seen.
@@ -347,6 +349,7 @@ def _scaled_precisions(sigma: ArrayLike, n_arms: int) -> tuple[FloatArray, float
     unit = float(power_of_2(noisy.min())) if noisy.size else 1.0
     if noisy.size and noisy.max() / unit > _WIDEST:
         raise ValueError(
-            f"sigma ranges from {noisy.min():g} to {noisy.max():g}: more than {_WIDEST:g} times is too wide"
+            f"sigma ranges from {noisy.min():g} to {noisy.max():g}, which is too wide: the ratio must be at most "
+            f"{_WIDEST:g}"
         )
     return precisions(sd / unit), unit

@@ -1,4 +1,4 @@
-"""The lower bound of one instance with side observations, and how often each of its arms should be played."""
+"""The regret lower bound of one instance with side observations, and its optimal allocation of plays."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ KINDS = {"lp": "linear program", "graves_lai": "exact Graves-Lai constant"}
 
 
 class InstanceBound:
-    """What ``bandits bound`` computes.
+    """The result of ``bandits bound``: the lower bound and the allocation, as a table or as JSON.
 
     Args:
         means: Mean of each of the K arms.

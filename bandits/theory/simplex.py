@@ -1,4 +1,4 @@
-"""Compiled simplex method for covering programs that are solved again and again with moving numbers.
+"""Compiled, warm-started simplex method for covering linear programs whose costs and constraints change.
 
     minimise  cost . c   subject to   matrix c >= need,  c >= 0,    cost, need >= 0
 

@@ -1,4 +1,4 @@
-"""Compiled allocation programs of a batch: from estimates to needs and costs, then `bandits.theory.simplex`.
+"""Compiled allocation LPs of a batch: from estimates to needs and costs, then `bandits.theory.simplex`.
 
 Most estimates leave the basis of the last program optimal. So lanes are first rechecked, all of a block side by side:
 the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The others
@@ -28,7 +28,7 @@ _BISECTIONS = 60
 
 
 class Program(NamedTuple):
-    """What the programs of a batch share: matrices (K, K) with powers of 2 for scales, and what asks for information.
+    """Data that the LPs of a batch share: matrices (K, K), their scales (powers of 2), and the active constraints.
 
     ``unseen[i, j]`` is 1 where arm j asks for information while arm i leads.
     """
@@ -43,7 +43,7 @@ class Program(NamedTuple):
 
 
 class State(NamedTuple):
-    """What each lane keeps between solves, in blocks of W lanes: tableau (N, K, K, W), labels (N, K, W), age (B, 2)."""
+    """State of each lane between solves, in blocks of W lanes: tableau (N, K, K, W), labels (N, K, W), age (B, 2)."""
 
     tableau: FloatArray
     basic: LabelArray

@@ -1,4 +1,4 @@
-"""How often to play each arm if budgets must last: the best plan for known rewards and costs.
+"""The linear programming (LP) relaxation of bandits with knapsacks: the best mix of arms for known rewards and costs.
 
     maximise  sum of p[k] value[k]   subject to   sum of p[k] cost[j, k] <= rate[j] for each resource j,  sum of p <= 1
 
@@ -40,7 +40,7 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
 
 
 def best_plan(value: FloatArray, cost: FloatArray, rate: FloatArray) -> FloatArray:
-    """Probability of each arm in the best plan, (K, B); what they lack to 1 is for rounds without a play.
+    """Solve the LP for the probability of each arm, (K, B); the remaining probability is that of skipping the round.
 
     Args:
         value: Mean reward of each arm, (K, B); below 0 counts as 0.
@@ -49,5 +49,7 @@ def best_plan(value: FloatArray, cost: FloatArray, rate: FloatArray) -> FloatArr
     """
     plan = np.empty_like(value)
     if (lane := _solve_lanes(value, cost, rate, plan)) >= 0:
-        raise ArithmeticError(f"no plan found for values {value[:, lane]}, costs {cost[..., lane]}")
+        raise ArithmeticError(
+            f"the knapsack LP has no certified solution for values {value[:, lane]}, costs {cost[..., lane]}"
+        )
     return plan

@@ -1,1 +1,1 @@
-"""Pools of items, each of which can be taken once."""
+"""Pool-based active learning: each round queries the label of one item of a pool."""

@@ -1,4 +1,4 @@
-"""Pools of answers whose errors are known: a synthetic one, and digits."""
+"""Built-in pools of a classifier's predictions with known errors: a synthetic one, and digits."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""Where does a classifier fail? Each round checks one of its answers, and no answer is checked twice.
+"""Error discovery by active learning: each round checks one prediction of a classifier, and none is checked twice.
 
 An arm is an item, such as a text or an image, whose embedding the agent knows as ``arm_values``. The reward is 1 for an
-error that is found. Ten or more errors that lie next to each other are a *pattern*, a kind of input that goes wrong:
-see `bandits.applications.active_learning.patterns`. The column ``patterns`` of the log counts those of which 10 errors
-are found.
+error that is found. Ten or more neighbouring errors are a failure *pattern*, a kind of input that the classifier gets
+wrong: see `bandits.applications.active_learning.patterns`. The column ``patterns`` of the log counts the patterns of
+which 10 errors have been found.
 
-Say ``batch_every=25`` if people check 25 answers before the next ones are chosen.
+Use ``batch_every=25`` if 25 predictions are checked before the next ones are chosen.
 
 Differences from the source: the paper counts groups of linked errors among those that were found. Here they must belong
 to one group of the whole pool, so that the count never falls.
@@ -46,16 +46,16 @@ def _guesses(data: str, digest: str | None, decimal: str | None, *columns: Any) 
 
 @register_environment("failures", source="Nguyen and Nguyen (2023)")
 class Failures(FromTable):
-    """Answers of a classifier, to be checked one by one, to find the kinds of input that it gets wrong.
+    """Error discovery by active learning: check a classifier's predictions to find its failure patterns.
 
     Args:
-        data: A table with a row for each answer; "made", 600 items in 24 groups, 4 of which fail; or "digits", 600
-            images of scikit-learn, where the classifier has not seen some kinds of handwriting.
-        label: Column with the right answer.
-        guess: Column with that of the classifier.
+        data: A table with a row for each prediction; "made", 600 synthetic items in 24 groups, 4 of which fail; or
+            "digits", 600 images of scikit-learn, where the classifier has not seen some kinds of handwriting.
+        label: Column with the true label.
+        guess: Column with the classifier's prediction.
         right: Instead of both, a column that is 1 where the classifier is right, and 0 where it is wrong.
         features: Columns with the embedding: numbers, or a column of lists. Default: all such columns.
-        neighbours: How many items count as the nearest of each, when errors are linked.
+        neighbours: Number of nearest neighbours of each item, in the graph that links errors.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
@@ -86,11 +86,11 @@ class Failures(FromTable):
             items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
             guesses = None if table.guesses is None else table.guesses[checked]
             if not wrong.any():
-                raise ValueError(f"{data} has no error among {wrong.size} checked answers: there is nothing to find")
+                raise ValueError(f"{data} has no error among {wrong.size} checked predictions, expected at least one")
         elif data not in ("made", "digits"):
             raise ValueError(f"data must be made, digits or a file, such as answers.csv, got '{data}'")
         elif named := [name for name, value in columns.items() if value is not None]:
-            raise ValueError(f"{named[0]} goes with a file of yours, and '{data}' is built in: leave it out")
+            raise ValueError(f"{named[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
             items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
         links = links_between(items, neighbours)

@@ -1,8 +1,8 @@
-"""Which settings to try out, so that a model predicts all others? Only the model counts, not what the tries bring.
+"""Active learning for regression: query a few labels of a pool, so that a model predicts all the others.
 
-An arm is an item of a pool, such as a setting of a simulation, whose numbers the agent knows as ``arm_values``. To play
-it is to ask for its label. The agent has a method ``estimate()``, which predicts the labels of all items, (K, B). The
-column ``error`` of the log says how far it is off:
+An arm is an item of a pool, such as a setting of a simulation, whose numbers the agent knows as ``arm_values``. Playing
+it queries its label. Only the model's error counts, not the rewards. The agent has a method ``estimate()``, which
+predicts the labels of all items, (K, B). The column ``error`` of the log is its relative squared error:
 
     error = sum (estimate - label)^2 / sum label^2
 
@@ -68,10 +68,10 @@ def of_table(
 
 @register_environment("labels", source="Shimizu et al. (2024)")
 class Labels(FromTable):
-    """A pool of items whose labels are to be predicted from a few.
+    """Pool-based active learning for regression: predict all labels from a few queries.
 
     Args:
-        data: "spring", which is made, or a table with a row for each item.
+        data: "spring", which is synthetic, or a table with a row for each item.
         label: Column of the table with the label of every item.
         features: Columns with the numbers that describe an item. Default: all others.
         side: Number of items along each side of the square, for "spring".
@@ -105,26 +105,28 @@ class Labels(FromTable):
         elif data == "spring" and side >= 1:
             items, self._labels = spring(side)
         else:
-            raise ValueError(f"data must be spring, with a side of 1 or more, or a file, got '{data}' and {side}")
+            raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
         self._noise, self._sd, self._agent = streams.reward, sd, None
         self._unknown = np.full(streams.size, np.nan)
         self.problem = Problem(n_arms=len(items), feedback="label", arm_values=items)
 
     def watch(self, agent: Any) -> None:
-        """Learn whose model counts.
+        """Record the agent whose model is evaluated.
 
         Raises:
             UnsupportedProblem: The agent has none.
         """
         if method(agent, "estimate") is None:
-            raise UnsupportedProblem("predicts no labels: play leverage_sampling, or give it a method estimate()")
+            raise UnsupportedProblem(
+                "predicts no labels. Use leverage_sampling, or give the agent a method estimate()."
+            )
         self._agent = agent
 
     def step(self, t: int, action: IntArray) -> Feedback:
         return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """How far the agent's model is off."""
+        """Column ``error``: the relative squared error of the agent's model."""
         if self._agent is None:
             return {"error": self._unknown}
         off = self._agent.estimate() - self._labels[:, None]

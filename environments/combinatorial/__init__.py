@@ -1,1 +1,1 @@
-"""Problems whose action is a list of several arms."""
+"""Combinatorial bandits and ranking: the action is a slate of several arms."""

@@ -1,7 +1,7 @@
-"""Logs of pages with several places: a row for each place, with the arm that stood there and whether it was clicked.
+"""Logs of slates: a row for each position of a page, with the arm that was shown there and whether it was clicked.
 
-The propensity of a row is the probability of its arm at its place. That of a whole page is not in such a log. So what
-an arm brings can be told only on average over what stood beside it.
+The propensity of a row is the marginal probability of its arm at its position. The probability of the whole slate is
+not in such a log. So an arm's value can be estimated only on average over the other arms of the slate.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ LIMITS = (
 
 @dataclass(frozen=True, eq=False)
 class PageLog:
-    """A log of n places of pages.
+    """A log of n rows, each for one position (place) of a slate.
 
     Attributes:
         arms: The log without its places.
@@ -55,7 +55,7 @@ class PageLog:
         return int(self.pairs.rounds) if all_there else 0
 
     def about(self) -> dict[str, Any]:
-        """What the log holds, in plain data: as `ClickLog.about`, but rewards are those of a page."""
+        """Summarise the log in plain data, as `ClickLog.about` does, but with the rewards of a whole slate."""
         rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
         by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
         return self.arms.about() | {
@@ -79,13 +79,13 @@ def page_log(
     if data == BUILT_IN:
         return shop_like()
     if not is_file(data):
-        raise ValueError(f"data must be a file with a row for each place of a page, or {BUILT_IN}, got '{data}'")
+        raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
     log = click_log(data, action, reward, propensity, (position,), digest, decimal)  # checks propensities in each place
     names, place = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):
         raise ValueError(
-            f"{data}: column '{position}' names {len(names)} places, and there are {len(log.arms)} arms: expected 2 "
-            "places or more, and at least as many arms"
+            f"{data}: column '{position}' has {len(names)} positions for {len(log.arms)} arms, expected at least 2 "
+            "positions, and no more positions than arms"
         )
     return _with_places(log, place, position, tuple(map(str, names)))
 
@@ -99,7 +99,7 @@ def _with_places(log: ClickLog, place: IntArray, position: str, places: tuple[st
 
 
 def shop_like(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
-    """Draw the log of a shop that never was: 8 articles on pages with 3 places, whose lower ones are seen less often.
+    """Draw the synthetic log of a shop: 8 articles in slates of 3, whose lower positions are examined less often.
 
     The shop has shown some articles more often than others, and its best one rarely.
     """

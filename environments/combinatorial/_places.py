@@ -1,4 +1,4 @@
-"""What environments share in which several arms are played at once: as a list, or by several players."""
+"""Shared parts of environments in which several arms are played at once: as a slate, or by several players."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ __all__ = [
 
 
 class Lists(BaseEnvironment):
-    """An environment whose action is a list of arms. Its constructor sets the best list and its mean reward."""
+    """An environment whose action is a slate of arms. Its constructor sets the best slate and its mean reward."""
 
     _best: IntArray  # (M, B)
     _most: FloatArray  # (B,)
@@ -75,7 +75,7 @@ def multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
 
 
 def prices_of(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
-    """What each arm brings, (K,), checked; 1 by default."""
+    """The price of each arm, (K,), checked; 1 by default."""
     worth = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
     if worth.shape != (n_arms,) or not ((worth > 0) & np.isfinite(worth)).all():
         raise ValueError(f"prices must be {n_arms} positive numbers, one for each {arm}, got {worth.tolist()}")

@@ -1,8 +1,9 @@
-"""Assortments: a visitor sees several articles, and buys one of them at most.
+"""Assortment selection under the multinomial logit (MNL) model: a customer buys at most one of the offered articles.
 
-Each article k has an attraction v[k], and to buy nothing has 1. A visitor who sees the articles S buys article k of
-them with probability ``v[k] / (1 + sum of v over S)`` (multinomial logit), and pays its price. So articles take sales
-from each other: a cheap one beside a dear one can cost more than it brings, and a place can better stay empty.
+Each article k has an attraction v[k], and the no-purchase option has attraction 1. A customer who is offered the
+articles S buys article k with probability ``v[k] / (1 + sum of v over S)``, and pays its price. So articles are
+substitutes: a cheap one beside an expensive one can lower the revenue, and the best assortment may leave positions
+empty.
 
 References:
     [1] Agrawal, Avadhanula, Goyal and Zeevi, "MNL-Bandit: A Dynamic Learning Approach to Assortment Selection",
@@ -30,13 +31,13 @@ __all__ = ["Assortment"]
 
 @register_environment("assortment", source="Agrawal et al. (2019)")
 class Assortment(Lists):
-    """Visitors who buy at most one of the articles that they see.
+    """Assortment selection under the multinomial logit (MNL) model: a customer buys at most one article.
 
     Args:
-        n_places: How many articles can be shown, M.
-        attraction: How attractive each article is, from 0 to 1, where to buy nothing has 1. One that a share p of the
-            visitors buys if it stands alone has ``p / (1 - p)``.
-        prices: What each article brings; 1 by default.
+        n_places: Slate size M: the largest number of articles that can be offered.
+        attraction: MNL preference weight of each article, from 0 to 1; the no-purchase option has 1. An article that is
+            bought with probability p when offered alone has ``p / (1 - p)``.
+        prices: Revenue from a sale of each article; 1 by default.
         n_arms: Number of articles K, with ``prior``.
         prior: Draw the attractions of each replication, as in `bernoulli`.
     """
@@ -55,8 +56,10 @@ class Assortment(Lists):
     ) -> None:
         values = instance(streams, PRIORS, means=attraction, n_arms=n_arms, prior=prior, called="attraction")
         if not ((values >= 0) & (values <= 1)).all():
-            raise ValueError(f"attraction must be from 0 to 1, where to buy nothing has 1, got {[*(attraction or [])]}")
-        within("n_places", n_places, 1, len(values), "a list has different articles")
+            raise ValueError(
+                f"attraction must be from 0 to 1 (the no-purchase option has 1), got {[*(attraction or [])]}"
+            )
+        within("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
         worth = prices_of(prices, len(values), "article")
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices, self._noise = worth, streams.reward

@@ -1,12 +1,12 @@
-"""A log of pages with several places, replayed: how would a policy that learns have filled them?
+"""Offline evaluation of a ranking agent on a log of slates, by replay under the item-position model.
 
-The agent names an arm for each place. For every place the log is read in a random order until it shows that arm there,
-and the agent learns whether it was clicked. Rows are taken in proportion to 1 / propensity, and no row is met twice, as
-in `logged`, where the rest is explained.
+The agent chooses an arm for each position. For every position, the log is read in a random order until it shows that
+arm there, and the agent learns whether it was clicked. Rows are accepted in proportion to 1 / propensity, and no row is
+used twice: see `logged`.
 
-That is what would have happened [1] if a click depends on the arm and its place, and not on what stands beside it. The
-log cannot tell whether that is so: it has the probability of an arm at a place, and not that of a page. For the same
-reason, visitors are not told apart: those of a page are different ones at each place.
+The replay matches online play [1] if a click depends on the arm and its position, but not on the rest of the slate. The
+log cannot test this assumption, because it has the probability of an arm at a position and not that of a slate. For the
+same reason there is no context: the positions of a replayed slate come from different visitors.
 
 References:
     [1] Li, Abbasi-Yadkori, Kveton, Muthukrishnan, Vinay and Wen, "Offline Evaluation of Ranking Policies with Click
@@ -34,15 +34,15 @@ __all__ = ["LoggedPages"]
 
 @register_environment("logged_pages", source="Li et al. (2018), item-position model")
 class LoggedPages(FromTable):
-    """A log of pages with several places, replayed by rejection.
+    """Offline evaluation of rankings: replay of a log of slates under the item-position click model.
 
     Args:
-        data: A table with a row for each place of a page, such as the Open Bandit Dataset, or "shop_like", which is
+        data: A table with a row for each position of a slate, such as the Open Bandit Dataset, or "shop_like", which is
             synthetic.
-        position: Column with the place.
-        action: Column with the arm that stood there.
+        position: Column with the position in the slate.
+        action: Column with the arm that was shown there.
         reward: Column with the reward, such as 1 for a click and 0 for none.
-        propensity: Column with the probability of this arm at this place, or "equal" or "shares" as in `logged`.
+        propensity: Column with the probability of this arm at this position, or "equal" or "shares" as in `logged`.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
@@ -76,7 +76,7 @@ class LoggedPages(FromTable):
         self.problem = Problem(n_arms=n_arms, n_places=n_places, reward_range=log.arms.reward_range)
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """What was seen of a list (M, B); the regret is NaN."""
+        """Return the logged rewards of a slate (M, B); the regret is NaN."""
         pairs = self._log.pairs
         shown = np.full(action.shape, np.nan)
         for place, replay in enumerate(self._replays):
@@ -100,5 +100,5 @@ class LoggedPages(FromTable):
         return {"log_share": used, "halves": halves.astype(np.float32)}
 
     def about(self) -> dict[str, Any]:
-        """What the log holds, in plain data."""
+        """Summarise the log in plain data."""
         return self._log.about()

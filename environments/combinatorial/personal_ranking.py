@@ -1,8 +1,8 @@
-"""Rankings for visitors who differ: what pleases one does not please the next, and features say how much.
+"""Contextual ranking: click models in which the attraction of an article is linear in its features.
 
-For each visitor, article k has d features x[k], which are positive and sum to 1, such as the reasons for which it could
-please. Its attraction is linear in them: ``x[k] . theta``, where theta is the same for all visitors, and nobody knows
-it. How a visitor then looks through the list and clicks is described in ``ranking.py``.
+In each round, article k has d features x[k], which are positive and sum to 1. Its attraction is ``x[k] . theta``, where
+theta is unknown and the same in all rounds. The user then clicks according to one of the click models of `ranking`:
+cascade, dependent-click or position-based.
 
 References:
     [1] Zong, Ni, Sung, Ke, Wen and Kveton, "Cascading Bandits for Large-Scale Recommendation Problems", UAI 2016.
@@ -29,16 +29,16 @@ __all__ = ["PersonalRanking"]
 
 @register_environment("personal_ranking", source="Zong et al. (2016)")
 class PersonalRanking(Ranking):
-    """A list for each visitor, whose taste is linear in features.
+    """Contextual ranking: a cascade, dependent-click or position-based model with linear attractions.
 
     Args:
         n_arms: Number of articles K.
-        n_places: Length M of the list.
+        n_places: Slate size M.
         n_features: Number of features d of each article.
         most: The largest attraction that an article can have.
-        clicks: How visitors look through the list, as in `ranking`.
-        looks: As in `ranking`.
-        stays: As in `ranking`.
+        clicks: Click model: "first" (cascade), "several" (dependent-click) or "anywhere" (position-based).
+        looks: Examination probabilities of the position-based model, as in `ranking`.
+        stays: Continuation probabilities of the dependent-click model, as in `ranking`.
     """
 
     examples = ({"n_arms": 5, "n_places": 2},)
@@ -78,4 +78,4 @@ class PersonalRanking(Ranking):
         return context
 
     def bound(self) -> None:
-        """None is known: it is another list for each visitor."""
+        """None is known: the best slate changes with the context."""

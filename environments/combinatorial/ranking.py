@@ -1,11 +1,13 @@
-"""Rankings: a visitor looks through a list of M articles, and clicks.
+"""Online learning to rank: a user examines a slate of M articles, and clicks according to a click model.
 
-    first      reads from the top to the first attractive article, and clicks it (cascade model [1])
-    several    the same, but reads on after a click at place i with probability ``stays[i]`` (dependent clicks [2])
-    anywhere   looks at place i with probability ``looks[i]``, and clicks if the article is attractive (by position [1])
+    first      cascade model [1]: reads from the top to the first attractive article, and clicks it
+    several    dependent-click model [2]: the same, but continues after a click at position i with
+               probability ``stays[i]``
+    anywhere   position-based model [1]: examines position i with probability ``looks[i]``, and clicks if
+               the article is attractive
 
-The reward is 1 for a visitor who found something: a click, or with "several" a click after which they left. With
-"anywhere" it is the number of clicks.
+The reward is 1 for a satisfied user: a click, or with "several" a click after which the user left. With "anywhere" it
+is the number of clicks.
 
 References:
     [1] Craswell, Zoeter, Taylor and Ramsey, "An Experimental Comparison of Click Position-Bias Models", WSDM 2008.
@@ -33,17 +35,17 @@ __all__ = ["Ranking"]
 
 @register_environment("ranking", source="Craswell et al. (2008); Guo et al. (2009)")
 class Ranking(Lists):
-    """A visitor looks through a list of articles, search results or ads, and clicks.
+    """Learning to rank a slate under the cascade, dependent-click or position-based click model.
 
     Args:
-        clicks: "first": from the top to the first attractive article. "several": goes on after a click, as ``stays``
-            says. "anywhere": looks at each place as ``looks`` says.
-        n_places: Length M of the list.
-        attraction: Probability that each article is attractive.
+        clicks: Click model. "first": the cascade model. "several": the dependent-click model, with ``stays``.
+            "anywhere": the position-based model, with ``looks``.
+        n_places: Slate size M: the number of positions.
+        attraction: Attraction probability of each article: that it is clicked if it is examined.
         n_arms: Number of articles K, with ``prior``.
         prior: Draw the attractions of each replication, as in `bernoulli`.
-        looks: For "anywhere": probability that a visitor looks at each place. Agents know it.
-        stays: For "several": probability that a visitor reads on after a click at each place.
+        looks: For "anywhere": the examination probability of each position. Agents know it.
+        stays: For "several": the probability that the user continues after a click at each position.
     """
 
     examples: ClassVar[Sequence[Mapping[str, Any]]] = (
@@ -65,10 +67,12 @@ class Ranking(Lists):
         stays: Sequence[float] | None = None,
     ) -> None:
         self.means = bernoulli_means(streams, attraction, n_arms, prior, "attraction")
-        within("n_places", n_places, 1, len(self.means), "a list has different articles")
+        within("n_places", n_places, 1, len(self.means), "a slate cannot repeat an article")
         for name, chances, kind in (("looks", looks, "anywhere"), ("stays", stays, "several")):
             if chances is not None and clicks != kind:
-                raise ValueError(f"{name} belongs to clicks='{kind}', and here clicks is '{clicks}'")
+                raise ValueError(
+                    f"{name} applies only to clicks='{kind}', got clicks='{clicks}'. Change clicks, or remove {name}."
+                )
         self._clicks, self._looks = clicks, _by_place("looks", looks, n_places)
         leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
         self._leaves = _by_place("1 - stays", leaves.tolist(), n_places)
@@ -94,7 +98,7 @@ class Ranking(Lists):
         return satisfied
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Show a list (M, B); ``observations`` has a 1 for a click, and NaN where nobody is known to have looked."""
+        """Show a slate (M, B); ``observations`` is 1 for a click, and NaN at positions not known to be examined."""
         draws, n = uniforms_of_places(self._noise, t, self._draws), len(action)
         attractive = draws[:n] < at_places(self.means, action)
         if self._clicks == "anywhere":
@@ -108,10 +112,12 @@ class Ranking(Lists):
         return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), shown)
 
     def bound(self) -> Bound | None:
-        """Each other article against the worst of the best list; None for "several" clicks, or drawn attractions.
+        """Lower bound from each other article against the worst of the best slate; None for "several" or a prior.
 
-        Derived here from the program of Graves and Lai. For "first", an article is seen most cheaply at the last place,
-        where few visitors look. For "anywhere", at the place where the information costs least.
+        In the cascade model, an article is explored most cheaply at the last position, which few users reach. In the
+        position-based model, it is explored at the position with the least regret per unit of information.
+
+        Provenance: derived here from the program of Graves and Lai.
         """
         if self._clicks == "several" or (self.means != self.means[:, :1]).any():
             return None
@@ -135,8 +141,8 @@ def _by_place(name: str, values: Sequence[float] | None, n_places: int) -> Float
     chances = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
     if chances.shape != (n_places,) or not ((chances > 0) & (chances <= 1)).all() or (np.diff(chances) > 0).any():
         raise ValueError(
-            f"{name} must be {n_places} probabilities above 0, one for each place and none larger than the one before, "
-            f"got {[*(values or [])]}"
+            f"{name} must be {n_places} probabilities above 0, one for each position and non-increasing, got "
+            f"{[*(values or [])]}"
         )
     return chances
 

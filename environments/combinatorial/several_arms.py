@@ -1,4 +1,6 @@
-"""Several arms at once: a list of M different Bernoulli arms is played, each pays, and each reward is seen.
+"""Combinatorial semi-bandits (multiple plays): a slate of M different Bernoulli arms is played in each round.
+
+The reward is the sum over the slate, and the reward of each of its arms is observed (semi-bandit feedback).
 
 References:
     [1] Anantharam, Varaiya and Walrand, "Asymptotically Efficient Allocation Rules for the Multiarmed Bandit Problem
@@ -25,15 +27,15 @@ __all__ = ["SeveralArms"]
 
 @register_environment("several_arms", source="Anantharam et al. (1987)")
 class SeveralArms(Lists):
-    """Bernoulli arms, of which a list is played at once: channels, offers, the roads of a way.
+    """Combinatorial semi-bandit: play a slate of Bernoulli arms, and observe the reward of each.
 
     Args:
-        n_places: Number of arms M in a list; not needed with ``lists``.
+        n_places: Slate size M; leave it out with ``lists``.
         means: Success probability of each arm.
         n_arms: Number of arms K, with ``prior``.
         prior: Draw the means of each replication, as in `bernoulli`.
-        lists: The lists that may be played, such as the paths through a network, each with the numbers of its arms.
-            Default: any M different arms.
+        lists: The feasible slates (super-arms), such as the paths through a network, each as a list of arms. Default:
+            any M different arms.
     """
 
     examples = (
@@ -54,11 +56,12 @@ class SeveralArms(Lists):
         self.means = bernoulli_means(streams, means, n_arms, prior)
         if (n_places is None) == (lists is None):
             raise ValueError(
-                "say how many arms are played at once, n_places=3, or which lists are allowed, lists=[[..]]"
+                "Pass exactly one of n_places (the slate size, such as 3) and lists (the feasible slates, such as "
+                "[[0, 1], [2]])."
             )
         allowed = None if lists is None else lists_of(lists, len(self.means))
         places = n_places if n_places is not None else allowed.shape[1] if allowed is not None else 0
-        within("n_places", places, 1, len(self.means), "a list has different arms")
+        within("n_places", places, 1, len(self.means), "a slate cannot repeat an arm")
         self.problem = Problem(n_arms=len(self.means), n_places=places, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
         self._most = at_places(self.means, self._best).sum(axis=0)

@@ -1,1 +1,1 @@
-"""Rewards that depend on features, which the agent sees before it acts."""
+"""Contextual bandits: rewards depend on features that the agent observes before it acts."""

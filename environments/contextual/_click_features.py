@@ -1,4 +1,4 @@
-"""Columns of a log that describe its visitors, as numbers: which ones can, and why the others cannot."""
+"""Context features of a click log: choose the usable columns, and convert them to numbers."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MOST_FEATURES = 10  # that are taken without being named: policies take time tha
 def described(
     log: Table, rest: Sequence[str], asked: tuple[str, ...] | None, reward: FloatArray
 ) -> tuple[dict[str, list[FloatArray]], list[str]]:
-    """What describes the visitor, by the name of its column, and which columns were left out, with the reason.
+    """Return the features by the name of their column, and the columns that were left out, with the reason.
 
     The columns that were ``asked`` for are taken, or else those of the ``rest`` that can be. ``reward`` is (n,).
     """
@@ -79,7 +79,10 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
-        raise ValueError(f"{log.name}: column '{name}' holds {len(words):,} different words, at most {MOST_WORDS}")
+        raise ValueError(
+            f"{log.name}: column '{name}' holds {len(words):,} different words, expected at most {MOST_WORDS} "
+            "categories. Merge some, or leave it out of --features."
+        )
     return {name: [(texts == word).astype(np.float64) for word in words]}
 
 

@@ -1,10 +1,10 @@
-"""Propensities of a log: read from a column, or taken from the shares of the arms, and checked against the log.
+"""Propensities of the logging policy: read from a column or estimated by the arms' frequencies, and tested.
 
-If they are right, each row that shows arm a counts as 1 / propensity visitors, all others as none, and the mean over
-any visitors is 1, whatever is known of them. The check bets against this [1]. It starts with 1, stakes a part of what
-it has on each row, and wins if an arm was shown too often or too rarely. On a fair log its expected wealth stays at 1,
-for any number of rows, arms and features together. So at most one fair log in 1,000 makes 1,000 of it, by Markov's
-inequality. A log is refused at 2,000, because the smallest propensity is only known from the log.
+If they are right, the importance weight of arm a (1 / propensity in rows that show a, else 0) has mean 1 in any group
+of visitors. The check is a test by betting [1]. It starts with a wealth of 1, stakes a part of it on each row, and wins
+if an arm was shown too often or too rarely. With correct propensities the expected wealth stays at 1, for any number of
+rows, arms and features together. So by Markov's inequality at most one correct log in 1,000 reaches 1,000. A log is
+refused at 2,000, because the smallest propensity is only known from the log.
 
 References:
     [1] Waudby-Smith and Ramdas, "Estimating means of bounded random variables by betting", JRSS B 86 (2024).
@@ -35,9 +35,9 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
     """The probability with which each row's arm was shown, (n,), from the column of this name, checked."""
     if name is None:
         raise ValueError(
-            f"{log.name}: which column holds the propensities, the probability with which each arm was shown? Without "
-            "them a log cannot say how another policy would have done. Name it with --propensity, in Python "
-            f"propensity=. If arms were drawn at random, say '{EQUAL}' if all were equally likely, else '{SHARES}'"
+            f"{log.name}: no column of propensities was found. Offline evaluation needs the probability with which "
+            "each arm was shown. Name it with --propensity, in Python propensity=. If arms were drawn at random, use "
+            f"'{EQUAL}' if all were equally likely, else '{SHARES}'"
         )
     if name == EQUAL and name not in log.frame.columns:
         return np.full(len(log), 1 / len(arms))
@@ -50,7 +50,11 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
     if bad.size:
         raise ValueError(
             f"{where}, row {bad[0] + 1} is {values[bad[0]]:g}, expected a probability above 0 and at most 1: "
-            + ("divide percentages by 100" if 1 < values.max() <= 100 else "an arm that was shown had one")
+            + (
+                "divide percentages by 100"
+                if 1 < values.max() <= 100
+                else "check that the column holds the propensities"
+            )
         )
     return values
 
@@ -98,22 +102,22 @@ def check_propensities(
     arm, n, rows = arms[worst.arm], len(shown), np.bincount(shown, minlength=n_arms)
     if worst.name is not None:
         raise ValueError(
-            f"{path}: the propensities do not fit: '{worst.name}' says more about who was shown arm {arm!r} than they "
-            f"do. Each row needs the probability for this visitor. If '{worst.name}' was only known after the visit, "
-            "leave it out with --features"
+            f"{path}: the propensities do not fit: '{worst.name}' predicts who was shown arm {arm!r} better than they "
+            f"do. Each row needs the probability for its own visitor. If '{worst.name}' was only known after the "
+            "visit, leave it out with --features"
         )
     if equal:
         seen = [f"{name!r} to {_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
         more = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
         raise ValueError(
-            f"{path}: the arms were not shown equally often: {', '.join(seen)}{more} of {n:,} visitors. If "
-            f"every visitor was drawn with these chances, say --propensity {SHARES}, in Python propensity='{SHARES}'. "
-            "If an arm was not always there, keep the rows of a time when all were"
+            f"{path}: the arms were not shown equally often: {', '.join(seen)}{more} of {n:,} visitors. If these "
+            f"probabilities held for every visitor, use --propensity {SHARES}, in Python propensity='{SHARES}'. If an "
+            "arm was not always available, keep only the rows of a period when all were"
         )
     expected = rows[worst.arm] * n / (1 / propensity[shown == worst.arm]).sum()
     raise ValueError(
-        f"{path}: the propensities do not fit: arm {arm!r} was shown in {rows[worst.arm]:,} of {n:,} rows, where they "
-        f"say {expected:,.0f}. Is it another column, or was the arm not always there?"
+        f"{path}: the propensities do not fit: arm {arm!r} was shown in {rows[worst.arm]:,} of {n:,} rows, but they "
+        f"imply {expected:,.0f}. Check that this is the right column, and that the arm was always available."
     )
 
 

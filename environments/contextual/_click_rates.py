@@ -1,7 +1,8 @@
-"""Click rates fitted to a log: a logistic regression for each arm, drawn towards the one that all arms share.
+"""Reward model of the direct method: a logistic regression for each arm, shrunk towards one that all arms share.
 
-With features x and coefficients theta[a], the rate of arm a is ``1 / (1 + exp(-x' theta[a]))``. Rows count in
-proportion to 1 / propensity, so that each arm is fitted for all visitors, not only for those who used to be shown it.
+With features x and coefficients theta[a], the click rate of arm a is ``1 / (1 + exp(-x' theta[a]))``. Rows have the
+inverse propensity weights 1 / propensity, so that each arm is fitted to all visitors, not only to those to whom the
+logging policy showed it.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
 
 @lru_cache(maxsize=4)
 def held_out_rates(log: ClickLog) -> FloatArray:
-    """The fitted rate of each row's own arm, (n,), by a fit to the other half of the log."""
+    """Cross-fitted click rate of each row's own arm, (n,): the model is fitted to the other half of the log."""
     x, rates = features_of(log), np.empty(len(log.action))
     for half in (0, 1):
         theta = fit_rates(log, 1 - half, 2)

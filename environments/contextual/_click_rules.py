@@ -1,8 +1,9 @@
-"""Who should see what, by a rule that people can follow: the best arm for each group of visitors, by one feature.
+"""Interpretable targeting rules from a click log: the best arm for each group of visitors, by one feature.
 
-The groups of a feature are its words, quarters of the visitors by a number, or parts of the day, week or year. Which
-arm is best for a group is learnt from one half of the log, and what the rule brings is measured on the other half; then
-the halves are swapped. So a rule that fits noise brings nothing.
+The groups of a feature are its categories, its quartiles, or parts of the day, week or year. The rule is cross-fitted.
+The best arm of each group is learnt on one half of the log, by self-normalised inverse propensity scoring (SNIPS). The
+rule's value is estimated on the other half, by inverse propensity scoring (IPS) with the mean reward as a baseline.
+Then the halves are swapped. So a rule that fits noise shows no gain.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ def best_rule(
     log: Table, features: Iterable[str], shown: IntArray, reward: FloatArray, propensity: FloatArray,
     arms: Sequence[str],
 ) -> dict[str, Any] | None:  # fmt: skip  # arguments in rows that belong together
-    """The rule that brings most beyond the best single arm, in plain data; None if there is none.
+    """Find the rule with the most significant gain over the best single arm, in plain data; None if there is none.
 
     Returns:
         ``feature``, and what to ``show``: pairs of an arm and the groups that should see it. ``mean`` is the reward of

@@ -1,7 +1,7 @@
-"""Logs of clicks: which arm each visitor was shown, whether it was clicked, and how likely it was to be shown.
+"""Logged bandit feedback for offline evaluation: the context, arm, reward and propensity of each visitor.
 
-A row is taken with a probability in proportion to 1 / propensity. Rows taken so look as if every arm had been shown
-with the same probability to every visitor, whatever the policy was that wrote the log.
+Replay uses rejection sampling: it accepts a row with a probability in proportion to 1 / propensity. The accepted rows
+are distributed as if every arm had been shown to every visitor with the same probability, whatever the logging policy.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ class ClickLog:
         left_out: Names of other columns, with the reason.
         note: What was assumed while the file was read; None if nothing was.
         columns: Names of the columns with the arms and the rewards.
-        rule: Who should see what: see `best_rule`.
+        rule: The best targeting rule: see `best_rule`.
     """
 
     name: str
@@ -67,7 +67,7 @@ class ClickLog:
 
     @cached_property
     def chance(self) -> float:
-        """How likely a visitor is taken who was shown a given arm, the same for all arms.
+        """Probability that a visitor is both shown a given arm and accepted, the same for all arms.
 
         It is the smallest propensity, or a little more: rows with smaller ones then count more than once.
         """
@@ -100,10 +100,11 @@ class ClickLog:
         return bool(np.isin(self.reward, (0.0, 1.0)).all())
 
     def by_arm(self) -> list[dict[str, Any]]:
-        """What each arm would bring if everybody saw it, in plain data.
+        """Estimate the mean reward of each arm by self-normalised inverse propensity scoring (SNIPS).
 
-        Where propensities differ, its rows count in proportion to 1 / propensity. Such a mean is as sure as that of
-        ``counts_as`` equal rows. ``sd`` is the standard deviation of their rewards, None for clicks.
+        Returns:
+            One dict per arm: ``arm``, ``visitors`` (rows), ``mean``, ``counts_as`` (effective sample size), and ``sd``
+            (standard deviation of the rewards; None for clicks).
         """
         k, weight = self.action, 1 / self.propensity
         rows, total = np.bincount(k), np.bincount(k, weight)
@@ -127,7 +128,7 @@ class ClickLog:
         ]
 
     def about(self) -> dict[str, Any]:
-        """What the log holds, in plain data."""
+        """Summarise the log in plain data."""
         return {
             "rows": len(self.reward),
             "arms": len(self.arms),
@@ -147,7 +148,7 @@ class ClickLog:
 
     @cached_property
     def context(self) -> Context | None:
-        """What agents may know of the features."""
+        """The `Context` that describes the features; None if there are none."""
         return None if self.features is None else context_of(self.features)
 
 
@@ -175,7 +176,7 @@ def click_log(
     notes = [log.note, f"{data}: {', '.join(taken)}." if taken else None]
     arms, shown = log.choices(action, "arm")
     if len(arms) < 2:
-        raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}: there is nothing to choose")
+        raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}, expected at least two")
     rewards = log.numbers(reward, "rewards")
     likely = propensities(log, propensity, shown, arms)
     columns, left_out = described(log, log.others(action, reward, propensity), features, rewards)
@@ -208,9 +209,9 @@ def _usual(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
 
 
 def news_like(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
-    """Draw the log of a news site that never was: 5 articles, 4 numbers about each visitor, 8 % clicks.
+    """Draw the synthetic log of a news site: 5 articles, 4 features of each visitor, 8 % clicks.
 
-    Three articles are each for readers of a kind; `click_rates` is the truth.
+    Three articles each appeal to one kind of reader. `click_rates` gives the true rates.
     """
     rows = Streams(seed, n_rows).instance  # a lane per row
     x = rows.normals(0, 4)
@@ -232,7 +233,7 @@ def click_rates(x: FloatArray) -> FloatArray:
 
 
 def _old_policy(x: FloatArray) -> FloatArray:
-    """Probabilities (5, n) with which the site showed its articles: it had a taste of its own."""
+    """The logging policy: probabilities (5, n) of the articles, which depend on the features."""
     likes = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
     odds = exponentials(np.einsum("kd,dn->kn", likes, x))
     shares: FloatArray = 0.8 * odds / odds.sum(axis=0) + 0.2 / len(likes)

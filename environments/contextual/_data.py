@@ -65,7 +65,7 @@ def labelled(data: str, label: str | None, digest: str | None, intercept: bool, 
         note = table.note
     elif data in BUILT_IN:
         if label is not None or digest is not None:
-            raise ValueError(f"label and digest go with a file of yours, and '{data}' is built in: leave them out")
+            raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
         features, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
     else:
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
@@ -113,10 +113,10 @@ def _columns(table: Table, label: str) -> tuple[FloatArray, IntArray]:
     """Features and classes."""
     names = table.others(table.find(label))
     if not names:
-        raise ValueError(f"{table.name} has no column but '{label}': give a feature")
+        raise ValueError(f"{table.name} has no column but '{label}'. Add at least one feature column.")
     classes, labels = table.choices(label, "class")
     if len(classes) < 2:
-        raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}: there is nothing to learn")
+        raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}, expected at least two")
     numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
     _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
     return table.matrix(names), labels
@@ -146,7 +146,7 @@ def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool)
     signs = [name for words in (PROPENSITY, beside) for name in names if snake_case(name) in words]
     if signs:
         raise ValueError(
-            f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), which tells how one arm did "
-            f"in each row: classification needs the right class of every row. 'bandits clicks' replays such a log. If "
-            f"'{label}' is the right class, leave '{signs[0]}' out"
+            f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), with bandit feedback, but "
+            "classification needs the true class of every row. Use 'bandits clicks' to replay such a log. If "
+            f"'{label}' is the true class, leave '{signs[0]}' out"
         )

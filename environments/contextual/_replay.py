@@ -1,4 +1,4 @@
-"""A log of clicks, read in a random order by each replication: see `logged`."""
+"""Replay of a click log by rejection sampling, in a random order for each replication: see `logged`."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def score_halves(key: Key, row: IntArray, reward: FloatArray, total: FloatArray,
 
 
 class Replay:
-    """How far each replication of a batch has read a log.
+    """The position of each replication of a batch in a replayed log.
 
     Attributes:
         row: The row that each has before it, (B,).

@@ -1,4 +1,4 @@
-"""What environments share whose rounds are the rows of a table."""
+"""Shared parts of environments whose rounds are the rows of a table."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
 
 
 def context_of(features: FloatArray) -> Context:
-    """What agents may know of the rows that they will see, (n, d)."""
+    """Build the `Context` that describes a table of features (n, d)."""
     longest = float(np.sqrt((features**2).sum(axis=1).max()))
     return Context(
         n_features=features.shape[1],

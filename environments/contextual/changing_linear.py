@@ -1,8 +1,9 @@
-"""Linear arms whose parameter changes: tastes that jump, or drift (Russac, Vernade and Cappe, 2019).
+"""Non-stationary linear contextual bandits: the parameter jumps or drifts (Russac, Vernade and Cappe, 2019).
 
 As in `linear`, the mean of an arm is the inner product of its features and an unknown parameter. Here the parameter
-changes at given rounds. With ``drift`` it also takes a small random step in every round, different in each replication.
-Drawn parameters keep their length. Regret is measured against the best arm of each round.
+changes at given rounds, the change points. With ``drift`` it also takes a small random step in every round, different
+in each replication. Drawn parameters keep their length. Regret is dynamic: it is measured against the best arm of each
+round.
 
 References:
     [1] Russac, Vernade and Cappe, "Weighted Linear Bandits for Non-Stationary Environments", NeurIPS 2019, Section 2;
@@ -33,14 +34,14 @@ __all__ = ["ChangingLinear"]
 
 @register_environment("changing_linear", source="Russac, Vernade and Cappe (2019)")
 class ChangingLinear(Linear):
-    """Linear arms whose parameter changes at given rounds, or a little in every round.
+    """Non-stationary linear contextual bandit: the parameter jumps at change points, or drifts.
 
     Args:
         n_arms: Number of arms K.
         n_features: Number of features d.
         features: How each arm's features are drawn in every round: "sphere", "cube" or "gaussian", as in `linear`.
-        shared: Use one vector of features for all arms, such as a visitor's. Each arm then has its own parameter.
-        starts: First round of each parameter, increasing; the first one is 1.
+        shared: Use one context vector for all arms, such as a user's features. Each arm then has its own parameter.
+        starts: Change points: the first round of each parameter, increasing; the first one is 1.
         parameters: A list of d numbers for each start. None draws them uniformly from the sphere of radius
             ``parameter_norm``.
         drift: Root-mean-square length of the parameter's step in every round, as a share of its own length.
@@ -76,7 +77,9 @@ class ChangingLinear(Linear):
         if thetas is not None and len(thetas) != len(starts):
             raise ValueError(f"parameters must be {len(starts)} lists, one for each of starts, got {len(thetas)}")
         if thetas is not None and (shared or drift):
-            raise ValueError("with shared or drift, parameters are drawn: leave out parameters")
+            raise ValueError(
+                "parameters cannot be combined with shared or drift, which draw them at random. Remove parameters."
+            )
         super().__init__(
             streams,
             features=features,

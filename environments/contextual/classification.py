@@ -1,10 +1,11 @@
-"""Classification as a contextual bandit: see the features of a row, name its class, learn whether that was right.
+"""Classification as a contextual bandit: the supervised-to-bandit conversion of a labelled data set.
 
-Each round draws a row of a labelled data set, uniformly and with replacement. The context is its features; the arms are
-the classes; the reward is 1 for the right one and 0 for any other, and nothing tells which one would have been right.
-Regret is the number of errors: knowing the label makes none. So it need not grow slowly even for the best linear rule,
-unless that makes no errors. Features are standardised over all rows, constant ones are left out, and a constant 1 is
-added.
+Each round draws a row, uniformly and with replacement. The context is its features, and the arms are the classes. The
+reward is 1 for the true class and 0 for any other. The true class is not revealed after an error (bandit feedback).
+
+Regret is the number of errors, because the comparator knows the label. So even the best linear classifier has linear
+regret, unless it makes no errors. Features are standardised over all rows, constant ones are left out, and a constant 1
+is added.
 
 References:
     [1] Dudik, Langford and Li, "Doubly Robust Policy Evaluation and Learning", ICML 2011, Section 5.
@@ -27,7 +28,7 @@ __all__ = ["Classification"]
 
 @register_environment("classification", source="Dudik, Langford and Li (2011), Sect. 5")
 class Classification(DrawnRows):
-    """A labelled data set whose classes are the arms.
+    """Classification as a contextual bandit: the classes of a labelled data set are the arms.
 
     Args:
         data: "digits" or "breast_cancer" (of scikit-learn), "covertype_like" (synthetic, drawn once and for all, with

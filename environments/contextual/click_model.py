@@ -1,9 +1,9 @@
-"""A simulator fitted to a log of clicks: its visitors, and a click rate for every arm, from a regression.
+"""Offline evaluation by the direct method: a simulator whose click rates are a regression on a click log.
 
-Each round draws a row of the log, uniformly, for its visitor. Whether an arm is clicked is then drawn with the rate
-that was fitted to the log: see `bandits.environments.contextual._click_rates`. So every arm can be played, for as long
-as one likes, and regret is known. But all this is true of the fitted rates only. `logged` replays what visitors really
-did: where the two disagree, believe that one.
+Each round draws the context of a uniformly random row of the log. The click is then drawn with the fitted rate of the
+chosen arm: see `bandits.environments.contextual._click_rates`. So every arm can be played, for any horizon, and regret
+is known. But results hold only for the fitted rates, and inherit their bias. `logged` replays the real clicks: where
+the two disagree, trust the replay.
 
 References:
     [1] Dudik, Langford and Li, "Doubly Robust Policy Evaluation and Learning", ICML 2011: the direct method.
@@ -40,14 +40,14 @@ def write_rates(theta: FloatArray, context: FloatArray, rates: FloatArray) -> No
 
 @register_environment("click_model", source="Dudik, Langford and Li (2011), direct method")
 class ClickModel(DrawnRows):
-    """A simulator fitted to a log of clicks.
+    """Offline evaluation by the direct method: a contextual bandit simulator fitted to a click log.
 
     Args:
         data: As for `logged`, like all other arguments. Rewards must be 0 or 1.
         action: Column with the arm that was shown.
         reward: Column with 1 for a click and 0 for none.
-        propensity: Column with the probability that this visitor was shown this arm, or "equal" or "shares".
-        features: Columns that describe the visitor. Default: all suitable columns.
+        propensity: Column with the logging policy's probability of the arm that was shown, or "equal" or "shares".
+        features: Columns with the context. Default: all suitable columns.
         digest: Hash of the file's content, filled in when the environment is declared.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
     """
@@ -71,7 +71,10 @@ class ClickModel(DrawnRows):
         chosen = None if features is None else tuple(features)
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         if not log.clicks:
-            raise ValueError(f"{data}: column '{reward}' has other values than 0 and 1, and the simulator draws clicks")
+            raise ValueError(
+                f"{data}: column '{reward}' has other values than 0 and 1, but click_model simulates clicks. Use the "
+                "environment 'logged' for other rewards."
+            )
         self._add_to_note(log.note)
         super().__init__(streams, len(log.action), features_of(log))
         self._theta, self._noise = fit_rates(log), streams.reward

@@ -4,11 +4,15 @@ In round t the agent sees a vector of d features ``x[a]`` for each arm, plays on
 
     reward = <x[a], theta> + sd[a] * z,    z standard normal.
 
-With the logistic ``link`` the reward is 1 with probability ``1 / (1 + exp(-<x[a], theta>))``, else 0. The parameter is
-one for all arms, or one per arm (``disjoint``). Features are given, or drawn: in every round anew, or once per
-replication (``fixed``), which makes it a bandit with K arms whose means lie in a space of dimension d. With ``shared``
-one vector goes with all arms, each of which has its own parameter. Regret is measured against the best arm of the
-round. No lower bound is given: for features that change none is known that holds instance by instance.
+With the logistic ``link`` the reward is 1 with probability ``1 / (1 + exp(-<x[a], theta>))``, else 0. This is a
+logistic, or generalised linear, bandit.
+
+All arms have the same parameter, or each has its own (``disjoint``). Features are given, or drawn in every round, or
+drawn once per replication (``fixed``). Fixed features give a K-armed linear bandit, whose means lie in a space of
+dimension d. With ``shared``, all arms have the same context vector, and each has its own parameter.
+
+Regret is measured against the best arm of the round. No lower bound is given: for features that change, no
+instance-dependent bound is known.
 
 References:
     [1] Abbasi-Yadkori, Pal and Szepesvari, "Improved Algorithms for Linear Stochastic Bandits", NeurIPS 2011.
@@ -83,7 +87,7 @@ def squash(means: FloatArray) -> None:
 
 @register_environment("linear", source="Abbasi-Yadkori, Pal and Szepesvari (2011); Li et al. (2010)")
 class Linear(Arms):
-    """Arms with means linear in observed features and Gaussian noise of known level, or with logistic rewards.
+    """Linear contextual bandit with Gaussian noise of known level, or logistic bandit.
 
     Args:
         features: K lists of d numbers, the same in every round. Or the distribution of each arm's features: "sphere"
@@ -91,11 +95,11 @@ class Linear(Arms):
         n_arms: Number of arms K, if features are drawn.
         n_features: Number of features d, if features are drawn.
         fixed: Draw the features once for each replication, instead of in every round.
-        shared: Use one vector of features for all arms. Each arm then has its own parameter.
+        shared: Use one context vector for all arms. Each arm then has its own parameter.
         parameter: Theta: d numbers, or K lists of d numbers. None draws it for each replication, uniformly from the
             sphere of radius ``parameter_norm``.
-        disjoint: Draw one parameter per arm.
-        parameter_norm: Length S of a parameter that is drawn.
+        disjoint: Draw one parameter per arm (the disjoint model).
+        parameter_norm: Euclidean norm S of a parameter that is drawn.
         sd: Standard deviation of the noise, one number or one per arm. Ignored with the logistic link.
         link: "identity", or "logistic" for rewards 0 and 1 whose log odds are linear.
     """
@@ -127,7 +131,10 @@ class Linear(Arms):
         self._law = features if isinstance(features, str) else None
         rows = None if isinstance(features, str) else matrix("features", features)
         if shared and (rows is not None or fixed):
-            raise ValueError("shared features are drawn in every round: leave out features=[...] and fixed")
+            raise ValueError(
+                "shared features are drawn in every round, so they cannot be given or fixed. Remove shared, or "
+                "features=[...] and fixed."
+            )
         if rows is not None:
             n_arms = implied("n_arms", n_arms, rows.shape[0], "features")
             n_features = implied("n_features", n_features, rows.shape[1], "features")

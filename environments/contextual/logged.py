@@ -1,19 +1,22 @@
-"""A log of clicks, replayed: how would a learning policy have done on it?
+"""Offline (off-policy) evaluation of a learning agent on a click log, by replay with rejection sampling.
 
-Each replication reads the log in a random order. Rows are left out at random with probability 1 - c / propensity. Of
-the others, the agent is asked what it would show to the visitor. If the log shows the same arm, the agent learns what
-the visitor did, and the round is over; else it is asked about the next one. So the agent meets the visitors, and gets
-the clicks, that it would have had on the site [1], whatever the probabilities with which the log was written [2]. It
-meets nobody twice: clicks that it has learnt must not judge it. Nobody knows the regret.
+Each replication reads the log in a random order, and rejects each row with probability 1 - c / propensity. For an
+accepted row, the agent chooses an arm from the row's context. If the log shows the same arm, the agent gets the logged
+reward, and the round ends. Otherwise it is asked about the next row. So contexts and rewards are distributed as they
+would have been online [1], whatever the logging policy [2]. No row is used twice, so the agent is not scored on clicks
+that it has learnt from. Regret is unknown.
 
-More replications are no more data: all replay one log. So the log has columns from which
-`bandits.analysis.results.one_log` tells how far another log would have led to another result. ``halves`` is the reward
-of the same rounds on 64 random halves of the log; the halves are the same for all replications and agents.
-``log_share`` is how much of the log was used up.
+More replications add no data, because all replay the same log. So the run has two columns from which
+`bandits.analysis.results.one_log` estimates the sampling error of the log itself. ``halves`` is the reward of the same
+rounds on 64 random halves of the log; the halves are the same for all replications and agents. ``log_share`` is the
+share of the log that was used.
+
+For a fixed policy, `Logged.bandit_feedback` exports the log to ``obp`` [3], which has the inverse propensity scoring
+(IPS), self-normalised (SNIPS) and doubly robust estimators.
 
 Differences from the sources: the log is read in random orders, not in its own. Where very few rows have a propensity
-below c, they count more than once, which happens to one row in a hundred at most. A replication that has read the whole
-log, by chance, begins again.
+below c, they count more than once, which happens to one row in a hundred at most. A replication that happens to read
+the whole log starts again.
 
 References:
     [1] Li, Chu, Langford and Wang, "Unbiased offline evaluation of contextual-bandit-based news article recommendation
@@ -46,17 +49,17 @@ __all__ = ["Logged"]
 
 @register_environment("logged", source="Li et al. (2011), Alg. 2; Dudik et al. (2012)")
 class Logged(FromTable):
-    """A log of clicks, replayed by rejection.
+    """Offline (off-policy) evaluation of contextual bandits: replay of a click log by rejection sampling.
 
     Args:
         data: A table with a row for each visitor, a log of Vowpal Wabbit, Yahoo or ``obp``, or "news_like", which is
             synthetic.
         action: Column with the arm that was shown.
         reward: Column with the reward, such as 1 for a click and 0 for none.
-        propensity: Column with the probability that this visitor was shown this arm. If arms were drawn at random:
-            "equal" if all were equally likely, else "shares", which takes how often each arm was shown.
-        features: Columns that describe the visitor, with numbers or a few different words. Default: all suitable
-            columns. An empty list takes none.
+        propensity: Column with the logging policy's probability of the arm that was shown. If arms were drawn at
+            random: "equal" if all were equally likely, else "shares", which uses each arm's frequency in the log.
+        features: Columns with the context: numbers, or a few categories. Default: all suitable columns. An empty list
+            takes none.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
@@ -94,7 +97,7 @@ class Logged(FromTable):
         self.problem = Problem(n_arms=len(log.arms), reward_range=log.reward_range, context=log.context)
 
     def watch(self, agent: Any) -> None:
-        """Learn whether it matters to the agent which visitor comes."""
+        """Record whether the agent ignores the context."""
         self._wants_alike = Abilities.of(agent).ignores_context
 
     def observe(self, t: int) -> FloatArray | None:
@@ -104,7 +107,7 @@ class Logged(FromTable):
         return self._shown()
 
     def refuse(self, t: int, action: IntArray) -> FloatArray | None:
-        """Other visitors where the log shows another arm than the agent; None where it shows the same everywhere."""
+        """Return new contexts where the logged arm differs from the agent's; None if all agree."""
         if self._context is None or self._wants_alike:  # `step` finds a row that shows what the agent wants
             return None
         if not self._replay.advance(action):
@@ -112,8 +115,8 @@ class Logged(FromTable):
         self._refused += 1
         if self._refused > 1000 * self.problem.n_arms:
             raise ValueError(
-                f"the agent never wants the arm that the log shows, in {self._refused:,} rows: play fewer rounds, or "
-                f"an agent that explores"
+                f"replay rejected {self._refused:,} consecutive rows, because the agent never chose the logged arm. "
+                "Use a shorter horizon, or an agent that explores."
             )
         return self._shown()
 
@@ -123,7 +126,7 @@ class Logged(FromTable):
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """What the visitors did; the regret is NaN."""
+        """Return the logged rewards; the regret is NaN."""
         self._replay.advance(action, skip=True)
         reward = np.take(self._log.reward, self._replay.row, out=self._feedback.reward)
         self._total += reward
@@ -135,21 +138,21 @@ class Logged(FromTable):
         return self._feedback
 
     def log(self, t: int) -> dict[str, Any]:
-        """See the top of this file; ``fitted`` is the clicks that rates fitted to other rows predict for these."""
+        """Columns ``halves``, ``log_share`` and, for clicks, ``fitted``: the total of cross-fitted click rates."""
         total, rounds = self._replay.half_total, self._replay.half_rounds
         halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
         columns = {"log_share": self._used / len(self._log.action), "halves": halves.astype(np.float32)}
         return columns | {"fitted": self._fitted} if self._log.clicks else columns
 
     def about(self) -> dict[str, Any]:
-        """What the log holds, in plain data."""
+        """Summarise the log in plain data."""
         return self._log.about()
 
     def bandit_feedback(self) -> dict[str, Any]:
-        """The log as the package ``obp`` has it, whose estimators tell how a policy that does not learn would do [3].
+        """Export the log to ``obp`` [3], to evaluate a fixed policy by IPS, SNIPS or doubly robust estimation.
 
         Returns:
-            The dictionary that its datasets call ``bandit_feedback``, without ``expected_reward``: a log does not tell.
+            The dictionary that its datasets call ``bandit_feedback``, without ``expected_reward``, which is unknown.
             Arms have numbers, and no features but these.
         """
         log, n_arms = self._log, self.problem.n_arms

@@ -45,7 +45,7 @@ NOBODY = 2**32 - 1  # a replication that is never played: features that all shar
 
 @register_environment("misspecified_linear", source="Dong and Yang (2023)")
 class MisspecifiedLinear(Arms):
-    """Arms with fixed features, means within epsilon of a sparse linear model, and Gaussian noise.
+    """Misspecified sparse linear bandit: fixed features, and means within epsilon of a linear model.
 
     Args:
         features: K lists of d numbers, with norm at most 1. None draws them uniformly from the unit sphere, the same
@@ -53,8 +53,8 @@ class MisspecifiedLinear(Arms):
         n_arms: Number of arms K, if features are drawn.
         n_features: Number of features d, if features are drawn.
         sparsity: Number s of entries of theta that are not 0.
-        epsilon: Largest error of the linear model.
-        adversary: Who chooses the errors: "random", "hide_best" or "least_squares".
+        epsilon: Misspecification level: the largest error of the linear model.
+        adversary: How the errors are chosen: "random", "hide_best" or "least_squares".
         sd: Standard deviation of the noise, one number or one per arm.
     """
 
@@ -110,7 +110,7 @@ def _features(
     """Features of shape (d, K, 1), checked or drawn."""
     if features is not None:
         if n_arms is not None or n_features is not None:
-            raise ValueError("features says how many arms and features there are: leave n_arms and n_features out")
+            raise ValueError("features already determines n_arms and n_features: leave n_arms and n_features out")
         rows = matrix("features", features)
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")

@@ -1,11 +1,11 @@
-"""Requests with a known score for every arm, such as questions that several language models have answered.
+"""Contextual bandits from a full-information table, such as routing requests between language models.
 
-Each round draws a row of a table, uniformly and with replacement. The context is its features, and the reward is the
-score of the arm that was chosen, minus its cost. Regret is how much more the best arm for this row would have brought.
-Features do not tell which one that is, so the regret of every agent grows for ever: compare agents with each other, and
-with the best single arm.
+The table has the score of every arm in every row. Each round draws a row, uniformly and with replacement. The context
+is its features, and the reward is the score of the chosen arm minus its cost. Regret is measured against the best arm
+of this row. The features do not determine that arm, so every agent has linear regret: compare agents with each other,
+and with the best single arm.
 
-`classification` is the case in which one arm scores 1 and all others 0.
+`classification` is the special case in which one arm scores 1 and all others 0.
 """
 
 from __future__ import annotations
@@ -70,7 +70,9 @@ def score_table(
     if len(set(scores)) < 2 or len(set(scores)) < len(scores):
         raise ValueError(f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}")
     if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
-        raise ValueError(f"'{both[0]}' is among the features, but is known only afterwards")
+        raise ValueError(
+            f"'{both[0]}' is a score or a cost, which is known only after the choice. Remove it from features."
+        )
     contexts = np.column_stack([table.features(features), np.ones(len(table))]) if features else None
     paid = table.matrix(costs, "costs") if costs else None
     return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, table.note)
@@ -78,12 +80,13 @@ def score_table(
 
 @register_environment("scored", source="this project")
 class Scored(DrawnRows):
-    """A table with the score of every arm in every row.
+    """Contextual bandit from a table with every arm's score in every row, as in language model routing.
 
     Args:
-        data: A CSV or Parquet file with a header, or "language_models": 2,400 requests, and who answered them right.
+        data: A CSV or Parquet file with a header, or "language_models": 2,400 requests, and which models answered them
+            correctly.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
-        features: Columns with numbers that describe a row, and are known before an arm is chosen.
+        features: Numeric columns with the context. They must be known before an arm is chosen.
         costs: Cost of choosing each arm, in the order of ``scores``: a number for each, or the column that has it for
             every row. Use null if all are free.
         cost_weight: Points of score that one unit of cost is worth.

@@ -1,1 +1,1 @@
-"""Two options are compared in every round, and one of them is preferred."""
+"""Dueling bandits: each round compares two options, and the feedback is which one is preferred."""

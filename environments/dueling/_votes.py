@@ -1,4 +1,4 @@
-"""Elo ratings from a table of votes: two options in each row, and which one was preferred."""
+"""Fit Elo ratings (the Bradley-Terry model) to a table of pairwise votes."""
 
 from __future__ import annotations
 
@@ -29,8 +29,9 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
     pair = next((pair for pair in PAIRS if set(pair) <= names.keys()), None)
     if pair is None:
         raise ValueError(
-            f"{table.name}: name the columns of the two options model_a and model_b, and the one that says who was "
-            f"preferred winner; it has {', '.join(map(str, table.frame.columns[:10]))}"
+            f"{table.name}: the columns of the two options were not found among "
+            f"{', '.join(map(str, table.frame.columns[:10]))}. Name them model_a and model_b, and the column with the "
+            "preferred option winner."
         )
     shown = [table.frame[names[side]].astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
@@ -77,7 +78,7 @@ def _share(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[
         return (1.0 + first - second) / 2.0
     column = next((names[name] for name in WINNERS if name in names), None)
     if column is None:
-        raise ValueError(f"{table.name}: name the column that says who was preferred winner")
+        raise ValueError(f"{table.name}: no column with the preferred option was found. Name it winner.")
     words = [str(cell).strip() for cell in table.frame[column]]
     sides = [{pair[0], "a", "left", "1", "first"}, {pair[1], "b", "right", "2", "second"}]
     shares = []

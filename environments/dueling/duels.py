@@ -1,13 +1,12 @@
-"""Duels: an arm is a pair of options, and the feedback is 1 if the first one is preferred to the second, else 0.
+"""Dueling bandits: an arm is a pair of options, and the feedback is 1 if the first is preferred, else 0.
 
 Option i is preferred to j with probability ``P[i, j]``. The best option is the Condorcet winner c: it is preferred to
 every other one more often than not. The regret of a comparison says how much worse its two options are, on average:
 
     regret(i, j) = (P[c, i] + P[c, j] - 1) / 2
 
-So only comparisons of the best option with itself have no regret. The lower bound is that of [1]. An agent that is
-good on every instance compares each other option i with one that beats it, so often that chance can hardly explain the
-losses:
+So only comparisons of the best option with itself have no regret. The lower bound is that of [1]. A consistent agent
+must compare each other option i with one that beats it, which costs this regret per log T:
 
     sum over i != c of   min over j with P[i, j] < 1/2 of   regret(i, j) / kl(P[i, j], 1/2)
 
@@ -37,7 +36,7 @@ __all__ = ["Duels", "condorcet_winner", "dueling_bound", "fewest_duels", "wins_b
 
 
 def wins_by_rating(ratings: FloatArray) -> FloatArray:
-    """How often each option wins, by Elo's formula: 100 points more win 64 % of the duels.
+    """Preference matrix from Elo ratings (the Bradley-Terry model): 100 points more win 64 % of the duels.
 
     Args:
         ratings: Shape (K, B).
@@ -71,9 +70,9 @@ def dueling_bound(wins: FloatArray, winner: int) -> float:
 
 
 def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
-    """Mean number of duels of any agent that names the best option, wrongly with probability at most delta.
+    """Lower bound on the sample complexity, in duels, of finding the best option with error probability delta.
 
-    That is, whoever is preferred how often: an agent that knows that Elo's formula holds may need fewer.
+    It holds for agents that are correct on every preference matrix. An agent that assumes Elo's formula may need fewer.
 
     An option i would be the best if it won half of each duel that it loses. To exclude that, its duels must carry the
     information ``kl(delta, 1 - delta)``, and a duel of i and j tells nothing against others than the loser:
@@ -87,11 +86,12 @@ def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
 
 @register_environment("duels", source="Yue et al. (2012)")
 class Duels(Arms):
-    """Two options are shown, and one is preferred: answers of language models, designs, rankings.
+    """Dueling bandit: pairwise preference feedback on options such as the answers of language models.
 
     Args:
         ratings: Elo rating of each option: with 100 points more, it is preferred in 64 % of the comparisons.
-        wins: Instead of ratings: probability that the option of the row is preferred to that of the column.
+        wins: Instead of ratings, the preference matrix: probability that the option of the row is preferred to that of
+            the column.
         n_options: Instead of both: number of options, with ratings drawn for every replication.
         spread: With ``n_options``: standard deviation of the ratings.
         data: Instead of all: a table of votes, with the columns model_a, model_b and winner. Ratings come from it.
@@ -115,8 +115,8 @@ class Duels(Arms):
     ) -> None:
         if sum(way is not None for way in (ratings, wins, n_options, data)) != 1:
             raise ValueError(
-                "describe the options in one way: ratings=[1200, 1100], or wins=[[..], ..], or n_options=, or data=, a "
-                "table of votes"
+                "Pass exactly one of ratings=[1200, 1100], wins (a preference matrix), n_options and data (a table of "
+                "votes)."
             )
         if data is not None:
             ratings, self.note = ratings_of_votes(data, digest)
@@ -130,7 +130,8 @@ class Duels(Arms):
         self.winner = condorcet_winner(self.wins)
         if (self.winner < 0).any():
             raise ValueError(
-                "every option loses to another one more often than not, so none is the best: see the rows of wins"
+                "wins has no Condorcet winner: every option loses to another one more often than not. One row must be "
+                "at least 0.5 everywhere."
             )
         gap = np.take_along_axis(self.wins, self.winner[None, None], axis=0)[0] - 0.5
         super().__init__(streams, self.wins.reshape(k * k, -1), None)
@@ -155,14 +156,14 @@ class Duels(Arms):
 
 def _drawn(streams: Streams, n_options: int, spread: float) -> FloatArray:
     if not 0 < spread <= 10_000:
-        raise ValueError(f"spread is the standard deviation of Elo ratings, such as 100; got {spread:g}")
+        raise ValueError(f"spread (the standard deviation of Elo ratings) must lie in (0, 10000], got {spread:g}")
     return spread * streams.instance.normals(0, n_options)
 
 
 def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
     table = matrix("wins", wins, "option", "option")
     if table.shape[0] != table.shape[1]:
-        raise ValueError("wins needs a row and a column for each option, such as [[0.5, 0.7], [0.3, 0.5]]")
+        raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")
     if not ((table >= 0) & (table <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
     wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # float32 will do

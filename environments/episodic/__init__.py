@@ -1,1 +1,1 @@
-"""Environments whose state depends on what was done before."""
+"""Episodic reinforcement learning: tabular Markov decision processes, in which actions change the state."""

@@ -1,8 +1,8 @@
-"""DeepSea: only one plan in 2^N pays, and each step towards it costs a little (Osband et al., 2019).
+"""DeepSea: a test of deep exploration, in which one of 2^N action sequences finds the reward (Osband et al., 2019).
 
 A diver starts at the top left of a sea of N x N cells, and sinks one row in each round, to the left or to the right. A
-step to the left pays 0.01 / N. Whoever swims right N times finds a treasure worth 1. So an agent that looks at rewards
-alone learns to swim left, and one that plays at random finds the treasure in one of 2^N episodes.
+step to the left pays 0.01 / N. Swimming right N times finds a treasure worth 1. So an agent that looks at rewards alone
+learns to swim left, and one that plays at random finds the treasure in one of 2^N episodes.
 
 In bsuite, a step to the right costs 0.01 / N, and one to the left nothing. Rewards here cannot be negative, and paying
 for the left instead adds 0.01 to every plan, which changes no regret. A reward of 0.01 / N is 1 with that probability.
@@ -27,7 +27,7 @@ __all__ = ["DeepSea"]
 
 @register_environment("deep_sea", source="Osband et al. (2019)")
 class DeepSea(MDP):
-    """A sea with a treasure at the end of a single path, away from the small rewards.
+    """DeepSea: an episodic MDP for deep exploration, with a large reward at the end of a single path.
 
     Args:
         size: Rows and columns N, and rounds of an episode.

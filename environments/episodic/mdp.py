@@ -1,8 +1,8 @@
-"""Markov decision processes with finitely many states: what an agent does decides what it can earn later.
+"""Episodic reinforcement learning in a tabular Markov decision process (MDP).
 
-The context is the state, as a vector with a single 1. Regret is what an action costs if all later ones are the best:
-the best value of the state, minus the value of the action. Summed over an episode, its mean is exactly what the agent
-gets less than the best policy. Agents for bandits with contexts can play, too, and look at the next reward only.
+The context is the state, as a one-hot vector. The regret of a round is the gap ``V*(s) - Q*(s, a)``: the optimal value
+of the state, minus that of the action. Its expected sum over an episode is exactly the agent's loss against the optimal
+policy. Contextual bandit agents can play too, but consider only the immediate reward.
 
 References:
     Bellman, "A Markovian Decision Process", Journal of Mathematics and Mechanics 6 (1957).
@@ -27,7 +27,7 @@ __all__ = ["MDP", "best_values"]
 
 
 def best_values(transitions: FloatArray, rewards: FloatArray, episode: int) -> FloatArray:
-    """What each action is worth if all later ones are the best: rounds of the episode, states, actions: (H, S, K).
+    """Compute the optimal action values Q* by backward induction, for each round, state and action: (H, S, K).
 
     Args:
         transitions: Probability of each next state, (S, K, S).
@@ -60,12 +60,12 @@ def move(
 
 @register_environment("mdp", source="Bellman (1957)")
 class MDP(BaseEnvironment):
-    """A Markov decision process: actions earn rewards of 0 or 1, and change the state of the next round.
+    """Tabular episodic Markov decision process (MDP) with Bernoulli rewards, for reinforcement learning.
 
     Args:
         transitions: Probability of each next state, for each state and action: (S, K, S).
         rewards: Mean reward for each state and action, in [0, 1]: (S, K).
-        episode: Rounds of an episode. Each episode begins in state 0.
+        episode: Episode length H, in rounds. Each episode begins in state 0.
     """
 
     examples: ClassVar[Sequence[Mapping[str, Any]]] = (
@@ -126,11 +126,11 @@ def _checked(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
     try:
         moves, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)
     except ValueError:
-        raise ValueError("transitions and rewards must have as many entries for each state and action") from None
+        raise ValueError("transitions and rewards must be rectangular arrays, of shapes (S, K, S) and (S, K)") from None
     if means.ndim != 2 or not means.size or moves.shape != (*means.shape, len(means)):
         raise ValueError(
-            f"rewards has a row for each state and a column for each action, and transitions the probability of each "
-            f"next state for each of them: expected shapes (S, K) and (S, K, S), got {means.shape} and {moves.shape}"
+            "rewards and transitions must have shapes (S, K) and (S, K, S) for S states and K actions, got "
+            f"{means.shape} and {moves.shape}"
         )
     if not ((means >= 0.0) & (means <= 1.0)).all():
         raise ValueError("rewards must lie in [0, 1]: they are the probability of a reward of 1")

@@ -1,18 +1,21 @@
-"""Two tours through the same process, and a question after them: which one was better?
+"""Preference-based reinforcement learning: the agent plays two trajectories, and may ask which one was better.
 
-The agent leads two travellers through a Markov decision process at once, and sees no reward. After the last round of an
-episode it may ask, and hears that the first tour was better with probability
+The agent plays two trajectories of a Markov decision process side by side, and observes no reward. After the last round
+of an episode it may query a preference. The first trajectory is preferred with the Bradley-Terry probability
 
     1 / (1 + exp(-sharpness (R1 - R2)))
 
-where R1 and R2 are the sums of mean rewards along them. An action is a pair: arm ``i K + j`` is action i for the first
-traveller and j for the second, and the context is the pair of their states. In the round for the question, arm 0 does
-not ask, and any other does; an episode of the `Problem` is one round longer for it. Without a question, the feedback is
-1/2. Regret is that of both travellers, whether it was asked or not. The log counts the questions in ``asked``.
+where R1 and R2 are the sums of mean rewards along them. An action is a pair: arm ``i K + j`` is action i in the first
+trajectory and j in the second. The context is the pair of their states.
+
+An episode of the `Problem` has one extra round, for the query. In it, arm 0 does not ask, and any other arm does.
+Without a query, the feedback is 1/2. Regret is the sum over both trajectories, with or without a query. The log counts
+the queries in ``asked``.
+
+Provenance: only the abstract of the paper could be read. The process of pairs is this project's own.
 
 References:
-    Wu and Sun, "Making RL with Preference-based Feedback Efficient via Randomization", arXiv:2310.14554 (2023). Only
-        its abstract could be read; the process of pairs is our own.
+    Wu and Sun, "Making RL with Preference-based Feedback Efficient via Randomization", arXiv:2310.14554 (2023).
 """
 
 from __future__ import annotations
@@ -34,14 +37,15 @@ __all__ = ["PreferredEpisodes"]
 
 @register_environment("preferred_episodes", source="Wu and Sun (2023)")
 class PreferredEpisodes(MDP):
-    """Episodes in pairs: somebody says which was better, if asked.
+    """Preference-based reinforcement learning: an episodic MDP with queries that compare two trajectories.
 
     Args:
         transitions: Probability of each next state, for each state and action: (S, K, S). None: a river with 4 states,
             as in ``river_swim``.
         rewards: Mean reward for each state and action, in [0, 1]: (S, K).
-        episode: Rounds of an episode, without that for the question.
-        sharpness: How surely the better episode wins: with 5, one that brings 0.2 more does so in 73 of 100 cases.
+        episode: Episode length, without the round for the query.
+        sharpness: Inverse temperature of the preference: with 5, a trajectory whose return is higher by 0.2 is
+            preferred with probability 0.73.
     """
 
     examples = (
@@ -59,9 +63,11 @@ class PreferredEpisodes(MDP):
         sharpness: float = 5.0,
     ) -> None:
         if not 0 < sharpness < np.inf:
-            raise ValueError(f"sharpness must be positive and finite, got {sharpness}: else all preferences are noise")
+            raise ValueError(f"sharpness must be positive and finite, got {sharpness}")
         if (transitions is None) != (rewards is None):
-            raise ValueError("give both transitions and rewards, or neither for a river")
+            raise ValueError(
+                "Only one of transitions and rewards is given. Pass both, or neither for the default RiverSwim."
+            )
         if transitions is None or rewards is None:
             transitions, rewards = river(4)
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)
@@ -80,7 +86,7 @@ class PreferredEpisodes(MDP):
         )
 
     def observe(self, t: int) -> FloatArray:
-        """The states of both travellers, as a vector with a single 1."""
+        """The states of both trajectories, as a single one-hot vector."""
         self._pair, self._total = self._after
         if self._round(t) == 0:
             self._pair, self._total = np.zeros_like(self._pair), np.zeros_like(self._total)
@@ -88,7 +94,7 @@ class PreferredEpisodes(MDP):
         return seen
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Lead both one round further, or say which tour was better."""
+        """Advance both trajectories by one round, or answer the query."""
         h, half = self._round(t), np.full(action.size, 0.5)
         if h == len(self._gaps):
             asks = action > 0
@@ -112,7 +118,7 @@ class PreferredEpisodes(MDP):
         return best
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """Questions so far."""
+        """Column ``asked``: the number of preference queries so far."""
         return {"asked": self._asked}
 
     def _round(self, t: int) -> int:

@@ -1,9 +1,9 @@
-"""RiverSwim: a swimmer who must work against the current for a long time before it pays (Strehl and Littman, 2008).
+"""RiverSwim: a chain MDP whose large reward lies upstream, against the current (Strehl and Littman, 2008).
 
 States 0 to S - 1 lie along a river. Action 0 goes with the current, one state down, and pays a little in state 0.
-Action 1 swims against it, which often fails, and pays 1 in the last state. Whoever looks at the next reward only stays
-at state 0. Probabilities and mean rewards are those of Osband's code, TabulaRL; it pays these means in every round, and
-here a reward is 1 with that probability, or else 0.
+Action 1 swims against it, which often fails, and pays 1 in the last state. A myopic agent stays at state 0.
+Probabilities and mean rewards are those of Osband's code, TabulaRL; it pays these means in every round, and here a
+reward is 1 with that probability, or else 0.
 
 References:
     Strehl and Littman, "An Analysis of Model-Based Interval Estimation for Markov Decision Processes", Journal of
@@ -39,7 +39,7 @@ def river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
 
 @register_environment("river_swim", source="Strehl and Littman (2008); Osband, TabulaRL")
 class RiverSwim(MDP):
-    """States along a river: swimming against the current pays late, but much more.
+    """RiverSwim: an episodic chain MDP with a small reward nearby and a large one far upstream.
 
     Args:
         n_states: Number of states S, at least 3.

@@ -1,1 +1,1 @@
-"""Problems whose arms spend what does not grow back."""
+"""Bandits with knapsacks: every pull consumes limited resources."""

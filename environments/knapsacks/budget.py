@@ -1,12 +1,13 @@
-"""Bandits with knapsacks: arms pay, and they spend a budget that must last until the horizon.
+"""Bandits with knapsacks: every pull earns a reward and consumes resources, whose budgets last until the horizon.
 
 An arm pays with probability ``means[k]``, and spends one unit of a resource with probability ``costs[k]``, or, without
 ``costs``, whenever it pays, as where something is sold. One more arm, the last, skips the round. Once less than one
 unit of a resource is left, nothing pays any more.
 
-Regret is measured against the best plan [1]: the mix of arms that brings most in a round, V, if a round may spend
-``budget / horizon``. A round has the regret V minus the mean of its arm, which is negative where more is spent than the
-plan allows. Nobody who does not know the rewards in advance can expect more than ``horizon * V``.
+Regret is measured against the linear programming (LP) relaxation [1]: the mix of arms with the largest expected reward
+per round, V, if a round may spend ``budget / horizon``. A round has the regret V minus the mean of its arm, which is
+negative where more is spent than the LP allows. No policy that does not know the rewards in advance can expect more
+than ``horizon * V``.
 
 References:
     [1] Badanidiyuru, Kleinberg and Slivkins, "Bandits with Knapsacks", FOCS 2013.
@@ -34,7 +35,7 @@ __all__ = ["Budget"]
 
 @register_environment("budget", source="Badanidiyuru et al. (2013)")
 class Budget(BaseEnvironment):
-    """Arms that spend a budget: ads that are paid for by the click, seats to be sold, and the like.
+    """Bandits with knapsacks: Bernoulli arms that consume budgets, as in pay-per-click ads or pricing.
 
     Args:
         budget: How many units may be spent until the horizon; one number for each resource if there are several.
@@ -65,15 +66,18 @@ class Budget(BaseEnvironment):
     ) -> None:
         budgets = np.atleast_1d(np.array(budget, dtype=np.float64))
         if not budgets.size or not ((budgets >= 1) & np.isfinite(budgets)).all():
-            raise ValueError(f"budget must be at least 1, for an arm spends one unit at a time, got {budget}")
+            raise ValueError(f"budget must be at least 1 (a pull consumes one unit at a time), got {budget}")
         if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
-            raise ValueError("say how often each arm pays, means=[...], or how many arms to draw, n_arms=5")
+            raise ValueError("Pass either means=[...], with optional costs, or n_arms=5 to draw both at random.")
         if means is None:
             pays, spends = _drawn(streams, at_least("n_arms", n_arms, 1))
         else:
             pays, spends = _declared(means, costs, len(budgets))
         if len(spends) != len(budgets):
-            raise ValueError(f"budget has {len(budgets)} entries, and costs are of {len(spends)} resources")
+            raise ValueError(
+                f"budget has {len(budgets)} entries, but costs describes {len(spends)} resources. Pass one budget for "
+                "each resource."
+            )
         worth = prices_of(prices, len(pays))
         shape = (len(pays) + 1, streams.size)  # the last arm skips the round
         self._pays, self._spends = np.zeros(shape), np.zeros((len(budgets), *shape))
@@ -85,7 +89,7 @@ class Budget(BaseEnvironment):
         self.problem = Problem(n_arms=shape[0], reward_range=(0.0, float(worth.max())), budgets=budgets)
 
     def begin(self, horizon: int) -> None:
-        """Find out what the best plan for so many rounds brings in each."""
+        """Solve the LP relaxation for this horizon, whose value per round is the benchmark of regret."""
         value = self._pays * self._worth[:, None]
         plan = best_plan(value, self._spends, self._left / horizon)
         self._plan_pays = (plan * value).sum(axis=0)
@@ -105,7 +109,7 @@ class Budget(BaseEnvironment):
         return Feedback(paid * worth, self._plan_pays - chance * worth, costs=spent)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """What is left of the budget; of several resources, of that with least."""
+        """Column ``budget_left``: the remaining budget, or the smallest one if there are several resources."""
         return {"budget_left": self._left.min(axis=0)}
 
 
@@ -116,7 +120,9 @@ def _declared(
     pays = probabilities(vector("means", means)[:, None])
     if costs is None:
         if n > 1:
-            raise ValueError(f"budget has {n} entries: say what the arms spend of each, costs=[[...], [...]]")
+            raise ValueError(
+                f"budget has {n} entries, but costs is missing. Pass one list for each resource: costs=[[...], [...]]."
+            )
         return pays, pays[None]
     rows = [*costs] if costs and isinstance(costs[0], Sequence) else [costs]
     spends = np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(pays)} else np.empty((0, 0))

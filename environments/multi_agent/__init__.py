@@ -1,1 +1,1 @@
-"""Many learners on few bandits, which exchange messages."""
+"""Decentralised multi-agent bandits: learners gossip over a network, or collide on shared arms (multi-player)."""

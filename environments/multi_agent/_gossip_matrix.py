@@ -1,4 +1,4 @@
-"""Who asks whom: gossip matrices by name, from numbers, from a file, and what reaches whom along them."""
+"""Build the gossip matrix from a named topology, a matrix, a file or a graph, and compute reachability."""
 
 from __future__ import annotations
 
@@ -36,13 +36,13 @@ def gossip_matrix(
         seed: Decides the random graph, the same for all replications.
     """
     if edge_probability is not None and network != "erdos_renyi":
-        raise ValueError("edge_probability is of use with network='erdos_renyi' alone: leave it out")
+        raise ValueError(f"edge_probability={edge_probability} applies only to network='erdos_renyi': leave it out")
     if not isinstance(network, str):
         return _stochastic(network, bandit.size)
     if network in NETWORKS:
         return _in_proportion(_edges(network, bandit, 0.3 if edge_probability is None else edge_probability, seed))
     raise ValueError(
-        f"network must be {', '.join(NETWORKS)}, N lists of N numbers, or the name of a file, such as network.csv, "
+        f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, or the name of a file, such as network.csv, "
         f"got '{network}'"
     )
 
@@ -71,7 +71,8 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
 def _of_graph(graph: Any) -> list[list[float]]:
     """Matrix of a graph: a learner asks each neighbour in proportion to the edge's "weight", which is 1 by default.
 
-    An edge of a directed graph points from who asks to who is asked; parallel edges add up; loops do not count.
+    An edge of a directed graph points from the learner that asks to the one that is asked; parallel edges add up; loops
+    do not count.
     """
     n = n_nodes(graph, "network", "learners")
     weights = np.zeros((n, n))
@@ -105,7 +106,7 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
     total = matrix.sum(axis=1)
     for learner in np.flatnonzero((np.abs(total - 1.0) > 1e-6) & (total != 0.0)):  # float32 will do
         raise ValueError(
-            f"row {learner} of network sums to {total[learner]:.10g}, expected 1 (or all zeros if it asks nobody)"
+            f"row {learner} of network sums to {total[learner]:.10g}, expected 1 (or all zeros if it never asks)"
         )
     return _in_proportion(matrix)
 
@@ -156,12 +157,12 @@ def _random_graph(bandit: IntArray, edge_probability: float, seed: int) -> BoolA
             return edges
     raise ValueError(
         f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
-        f"in {_ATTEMPTS} attempts: raise it"
+        f"in {_ATTEMPTS} attempts. Increase edge_probability."
     )
 
 
 def reached(edges: BoolArray, sources: BoolArray) -> BoolArray:
-    """Who hears, directly or through others, from one of the sources (n,): an edge leads from who asks to the asked."""
+    """Mark the learners that have a path to one of the sources (n,); edge (i, j) means that i asks j."""
     heard = sources.copy()
     while True:
         more = heard | (edges & heard[None, :]).any(axis=1)

@@ -1,10 +1,11 @@
-"""Players who collide: several radios choose among the same channels, and two on one disturb each other.
+"""Multi-player bandits with collisions: players choose among the same arms, as radios choose among channels.
 
-N players choose at once. Alone on an arm, a player gets its reward, 1 with probability ``means[k]``. Two or more get
-nothing, and are told that they met: ``observations`` (N, B) is 1 there. Players cannot talk to each other.
+N players choose at the same time, and cannot communicate. A player that is alone on arm k gets reward 1 with
+probability ``means[k]``. Two or more on one arm collide: they get 0 and observe the collision, as a 1 in
+``observations`` (N, B).
 
-Regret is measured against the N best arms with a player on each. Every player is given an N-th part of their value, so
-the regret of one of them can be negative, and their sum is not.
+Regret is measured against the N best arms with one player on each. Each player is compared with 1 / N of their total
+mean, so the regret of one player can be negative, but the sum cannot.
 
 References:
     [1] Besson and Kaufmann, "Multi-Player Bandits Revisited", ALT 2018.
@@ -30,11 +31,11 @@ __all__ = ["Channels"]
 
 @register_environment("channels", source="Besson and Kaufmann (2018)")
 class Channels(BaseEnvironment):
-    """Players who get nothing where they meet, such as radios that share channels.
+    """Multi-player bandit with collisions: players who choose the same arm get no reward.
 
     Args:
         n_players: Number of players N.
-        means: Probability that each arm pays a player who is alone on it.
+        means: Success probability of each arm, for a player that is alone on it.
         n_arms: Number of arms K, with ``prior``.
         prior: Draw the means of each replication, as in `bernoulli`.
     """
@@ -54,14 +55,14 @@ class Channels(BaseEnvironment):
         prior: str | None = None,
     ) -> None:
         self.means = bernoulli_means(streams, means, n_arms, prior)
-        within("n_players", n_players, 1, len(self.means), "each needs an arm of its own")
+        within("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
         self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
         self._noise, self._draws = streams.reward, empty((n_players, streams.size))
         self.collisions = np.zeros((n_players, streams.size))
         self.problem = Problem(n_arms=len(self.means), n_learners=n_players, reward_range=(0.0, 1.0))
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        """Play the arms (N, B) of all players; ``observations`` is 1 where one has met another."""
+        """Play the arms (N, B) of all players; ``observations`` is 1 where a player has collided."""
         met = (action[:, None] == action).sum(axis=1) > 1
         mean = np.where(met, 0.0, np.take_along_axis(self.means, action, axis=0))
         paid = uniforms_of_places(self._noise, t, self._draws) < mean
@@ -69,9 +70,9 @@ class Channels(BaseEnvironment):
         return Feedback(paid.astype(np.float64), self._share - mean, met.astype(np.float64))
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """How often players have met."""
+        """Column ``collisions``: the number of collisions of each player so far."""
         return {"collisions": self.collisions}
 
     def bound(self) -> Bound | None:
-        """That of somebody who plays N arms at once and sees all rewards; None for drawn means."""
+        """Lower bound of a centralised policy that plays N arms and observes all rewards; None for drawn means."""
         return multiple_plays_bound(self.means, len(self.collisions))

@@ -1,15 +1,17 @@
-"""N learners on M bandits with the same K arms, who gossip about arms without knowing who shares their bandit.
+"""Decentralised multi-agent bandits: N learners on M heterogeneous bandits exchange arms by gossip.
 
-Learner i learns bandit m(i): its reward of arm k has mean ``means[m(i)][k]``, Bernoulli or Gaussian, independent over
-learners and rounds, also of two learners that play the same arm of the same bandit. Regret is measured against the
-best arm of the learner's own bandit, and the log sums it over learners unless it keeps them apart.
+All bandits have the same K arms. Learner i plays bandit m(i), and does not know which other learners share it. Its
+reward from arm k is Bernoulli or Gaussian with mean ``means[m(i)][k]``. Rewards are independent over learners and
+rounds, even for two learners that play the same arm of the same bandit. Regret is measured against the best arm of the
+learner's own bandit. The log sums it over learners (group regret), unless it is kept per learner.
 
-Learners exchange arms' numbers through `problem.network`, which draws whom a learner asks from a gossip matrix that
-they do not know. A bandit's best arm reaches all its learners only if one of them always holds it (coverage), and if
-they are connected without learners of other bandits, who do not keep recommending it.
+A message is the index of one arm. It goes through `problem.network`, which draws each learner's partner from a gossip
+matrix that the learners do not know. A bandit's best arm reaches all its learners only under two conditions. One of
+them must always hold it (coverage). And they must be connected among themselves, because learners of other bandits do
+not keep recommending it.
 
 The reference instance is this project's own. With ``g = 0.6180339887498949``, bandit m has the means
-``0.8 frac((k + 1) g (m + 1))``, but 0.95 at arm ``m floor(K / M)``, its best, and 0.85 at the next arm.
+``0.8 frac((k + 1) g (m + 1))``, except for 0.95 at its best arm ``m floor(K / M)`` and 0.85 at the next arm.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -94,27 +96,28 @@ def play_round(
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
 class Collaborative(BaseEnvironment):
-    """N learners on M bandits who gossip about arms.
+    """Decentralised multi-agent bandit: N learners on M bandits recommend arms over a gossip network.
 
     Args:
-        n_learners: Number of learners N.
+        n_learners: Number of learners N, the agents of the multi-agent system.
         n_bandits: Number of bandits M. Leave it out if ``means`` are given.
         n_arms: Number of arms K of the reference instance. Leave it out if ``means`` are given.
         means: M lists of K means instead of the reference instance, or the name of a file with them.
         rewards: "bernoulli" or "gaussian".
-        sd: Noise level of Gaussian rewards.
+        sd: Standard deviation of Gaussian rewards.
         assignment: The bandit of each learner. Default: learner i learns bandit i mod M.
-        network: Whom a learner asks: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
-            or "same_bandit", each uniform over neighbours. Or N lists of N probabilities, one list for each learner
-            that asks, with zeros for a learner that asks nobody. Or the name of a file with these
-            numbers. From Python also a networkx graph whose nodes are the learners 0..N-1.
+        network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
+            or "same_bandit"; a learner asks a uniformly random neighbour. Or an N x N gossip matrix, whose row i has
+            the probabilities with which learner i asks each learner, or zeros if it never asks. Or the name of a file
+            with this matrix. From Python, also a networkx graph whose nodes are the learners 0..N-1.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
-        peers: Largest group of learners of one bandit who may know each other. None means no limit.
-        delay: Rounds from a question to its reply.
-        loss: Probability that a reply is lost.
-        budget: Largest total number of replies that each learner may get.
-        away: Periods [learner, first round, last round] in which a learner plays on but neither asks nor replies.
-        splits: Periods [first round, last round, n] in which learners below n and the others cannot ask each other.
+        peers: Largest group of learners of one bandit that may know each other. None means no limit.
+        delay: Message delay: rounds from a request to its reply.
+        loss: Message loss: probability that a reply is lost.
+        budget: Communication budget: largest total number of replies that each learner may get.
+        away: Outages [learner, first round, last round], in which a learner keeps playing but neither asks nor replies.
+        splits: Network partitions [first round, last round, n], in which learners below n and the others cannot ask
+            each other.
     """
 
     examples = (
@@ -204,7 +207,10 @@ class Collaborative(BaseEnvironment):
         """Play one round of all learners: action, reward and regret are (N, B)."""
         if self._in_turn:
             if (action != self._played)[self._has_played].any():
-                raise ValueError("a learner played in turn, and its action is another arm now")
+                raise ValueError(
+                    "a learner's action differs from the arm that it played in turn. act() must return the arms given "
+                    "to play_in_turn()."
+                )
             self._has_played[:] = self._in_turn = False
         out = self._feedback
         play_round(self._key, *self._arms, self._everyone, self._noise, t, action, out.reward, out.regret)
@@ -217,7 +223,9 @@ class Collaborative(BaseEnvironment):
             ValueError: One of them has played in this round.
         """
         if self._has_played[learners].any():
-            raise ValueError(f"one of the learners {learners.tolist()} has played in this round: each plays once")
+            raise ValueError(
+                f"one of the learners {learners.tolist()} has already played in this round: each plays once"
+            )
         if not self._in_turn:
             draw_noise(self._key, t, self._gaussian, self._noise)
         self._has_played[learners] = self._in_turn = True
@@ -247,7 +255,7 @@ class Collaborative(BaseEnvironment):
         return [(rank == np.minimum(j + 1, last)[:, None]).argmax(axis=1) for j in range(last.max())]
 
     def remarks(self, agent: Any) -> list[str]:
-        """Name the learners that a bandit's best arm cannot reach, and pass on what the agent remarks."""
+        """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
         keeps = method(agent, "keeps")
@@ -275,19 +283,23 @@ class Collaborative(BaseEnvironment):
         return lines
 
     def bound(self) -> Bound:
-        """Of any policy, even one that shares all rewards and knows who shares a bandit (this project's derivation).
+        """Lower bound on the group regret of any policy, even one that pools all rewards and knows who shares a bandit.
 
         ``sum over bandits m and arms k of gap / kl(means[m][k], best mean of m)``, times log T.
+
+        Provenance: this project's derivation.
         """
         return Bound("full-sharing bound (derived)", np.array([self._terms().sum()]))
 
     def more_bounds(self) -> tuple[Bound, ...]:
-        """Of policies that take a message only as an arm to try: each learner tells all bandits' best arms apart alone.
+        """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
 
-        It does not hold where learners know who shares their bandit, or find out: numbers of arms can carry rewards.
+        Each learner must then distinguish the best arms of all bandits by itself, which costs ``sum over learners i and
+        the bandits' best arms l of gap / kl(means[m(i)][l], best mean of m(i))``, times log T. With groups of r
+        learners that share everything, divide by r. The bound does not hold if learners know or find out who shares
+        their bandit, because arm indices can encode rewards.
 
-        ``sum over learners i and the bandits' best arms l of gap / kl(means[m(i)][l], best mean of m(i))``, times log
-        T (this project's derivation); with groups of r who share all, divide by r.
+        Provenance: this project's derivation.
         """
         constant = self._terms()[:, np.unique(self.best)][self.bandit].sum()
         return (Bound("bound for arms as tips (derived)", np.array([constant])),)
@@ -316,7 +328,7 @@ def _means(
     if means is None:
         n_bandits, n_arms = 4 if n_bandits is None else n_bandits, 40 if n_arms is None else n_arms
         if n_bandits < 1 or n_arms < n_bandits:
-            raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), and that at least 1")
+            raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
         return reference_means(n_bandits, n_arms)
     rows = matrix("means", means, "bandit", "arm")
     implied("n_bandits", n_bandits, rows.shape[0], "means")
@@ -340,14 +352,16 @@ def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: in
             raise ValueError(f"assignment[{i}] = {m}, expected a bandit 0..{n_bandits - 1}")
     for m in range(n_bandits):
         if m not in assignment:
-            raise ValueError(f"nobody learns bandit {m}: give it a learner in assignment, or leave it out")
+            raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
     return np.array(assignment, dtype=np.int64)
 
 
 def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:
     for spell in away:
         if len(spell) != 3 or not (0 <= spell[0] < n_learners and 1 <= spell[1] <= spell[2]):
-            raise ValueError(f"away lists [learner, first round, last round], got {list(spell)}")
+            raise ValueError(f"each entry of away must be [learner, first round, last round], got {list(spell)}")
     for spell in splits:
         if len(spell) != 3 or not (1 <= spell[0] <= spell[1] and 1 <= spell[2] < n_learners):
-            raise ValueError(f"splits lists [first round, last round, n] with 1 <= n < N, got {list(spell)}")
+            raise ValueError(
+                f"each entry of splits must be [first round, last round, n] with 1 <= n < N, got {list(spell)}"
+            )

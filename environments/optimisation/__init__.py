@@ -1,1 +1,1 @@
-"""Functions whose lowest value is wanted."""
+"""Black-box optimisation: minimise a function of real parameters with few evaluations."""

@@ -1,11 +1,11 @@
-"""Functions whose lowest value is wanted, where every evaluation counts.
+"""Black-box optimisation: minimise a function over a box with few evaluations, as in Bayesian optimisation.
 
-In each round the agent chooses a point of the function's ``box``, and gets minus its value as reward, with noise if
-``sd`` is above 0. Regret is how far the value lies above the lowest there is. What counts in the end is the column
-``simple_regret`` of the log: the same of the point that has looked best so far. ``lowest`` is how low it looked.
+In each round the agent chooses a point of the function's ``box``. The reward is minus its value, with noise if ``sd``
+is above 0. Regret is the value minus the global minimum. The main metric is the column ``simple_regret`` of the log:
+the regret of the point with the lowest observed value so far. ``lowest`` is that observed value.
 
-Branin's function has two coordinates and three lowest points, Hartmann's six and one. ``register_function`` adds
-functions of users.
+Branin's function has two dimensions and three global minima; Hartmann's has six dimensions and one.
+``register_function`` adds your own functions.
 
 References:
     Dixon and Szego, "The global optimization problem: an introduction", Towards Global Optimisation 2 (1978).
@@ -31,12 +31,12 @@ __all__ = ["BlackBox", "register_function"]
 
 
 class Function(NamedTuple):
-    """What is minimised.
+    """An objective function to minimise.
 
     Attributes:
         values: Points (d, B) to values (B,).
         box: Lowest and highest value of each coordinate, by its name.
-        best: The lowest point; None if nobody knows.
+        best: A global minimiser; None if it is unknown.
     """
 
     values: Callable[[FloatArray], FloatArray]
@@ -105,7 +105,7 @@ class Minimised(BaseEnvironment):
         self.problem = Problem(n_arms=1, box=box)
 
     def watch(self, agent: Any) -> None:
-        """Learn whose array ``point`` says what to evaluate."""
+        """Record the agent, whose array ``point`` holds the points to evaluate."""
         self._agent = agent
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -120,7 +120,7 @@ class Minimised(BaseEnvironment):
         return Feedback(-seen, regret)
 
     def log(self, t: int) -> dict[str, FloatArray]:
-        """How good the point is that has looked best so far; for functions of users, also where it lies."""
+        """Columns ``lowest`` and ``simple_regret``; for your own functions, ``lowest`` and the best point so far."""
         if self._function.best is not None:
             return {"lowest": self._lowest, "simple_regret": self._gap}
         return {"lowest": self._lowest, **dict(zip(self._function.box, self._best, strict=True))}
@@ -128,10 +128,10 @@ class Minimised(BaseEnvironment):
 
 @register_environment("black_box", source="Dixon and Szego (1978)")
 class BlackBox(Minimised):
-    """A function of real numbers whose lowest value is wanted.
+    """Black-box optimisation of the Branin or Hartmann-6 test function, scored by simple regret.
 
     Args:
-        function: "branin", of 2 numbers, or "hartmann6", of 6.
+        function: "branin" (2 dimensions) or "hartmann6" (6 dimensions).
         sd: Standard deviation of the noise of each evaluation.
     """
 
@@ -144,32 +144,43 @@ class BlackBox(Minimised):
 
 
 def register_function(name: str, **box: tuple[float, float]) -> Callable[[Callable[..., float]], Callable[..., float]]:
-    """Make an environment of a function whose lowest value is wanted; use as a decorator.
+    """Register a function to minimise as a black-box optimisation environment; use as a decorator.
 
-        @register_function("oven", heat=(150, 250), minutes=(5, 60))
-        def loss(heat, minutes): ...
-
-    The same point must always have the same value. For noise, give the environment a standard deviation:
-    ``environment("oven", sd=0.1)``.
+    The function must be deterministic. For noise, give the environment a standard deviation:
+    ``environment("oven", sd=0.1)``. The reward is minus the function's value, and regret is unknown. The log has the
+    lowest value observed so far in the column ``lowest``, and its point in one column per argument.
 
     Args:
         name: Name of the environment.
-        box: Lowest and highest value of each argument.
+        **box: Bounds ``(low, high)`` of each argument of the function.
+
+    Returns:
+        A decorator that registers the function and returns it unchanged.
 
     Raises:
-        BadParameter: An interval is none, or the function has other arguments.
+        BadParameter: Bounds are missing or invalid, or do not match the function's arguments.
+
+    Example:
+        >>> from bandits import environment, register_function
+        >>> @register_function("oven", heat=(150, 250), minutes=(5, 60))
+        ... def loss(heat, minutes):
+        ...     return (heat - 200) ** 2 + (minutes - 30) ** 2
+        >>> environment("oven", sd=0.1).label
+        'oven(sd=0.1)'
     """
     for argument, side in box.items():
         if len(side) != 2 or not -np.inf < side[0] < side[1] < np.inf:
-            raise BadParameter(f"{argument} must have a lowest and a highest value, such as (0, 1), got {side}")
+            raise BadParameter(
+                f"{argument} must have finite bounds (low, high) with low < high, such as (0, 1), got {side}"
+            )
     if not box:
-        raise BadParameter('say between which values each argument lies: @register_function("oven", heat=(150, 250))')
+        raise BadParameter('Bounds are required for each argument: @register_function("oven", heat=(150, 250))')
 
     def decorate(function: Callable[..., float]) -> Callable[..., float]:
         try:
             inspect.signature(function).bind(**box)
         except TypeError as error:
-            raise BadParameter(f"{function.__name__}() and its box do not fit: {error}") from error
+            raise BadParameter(f"the arguments of {function.__name__}() do not match its bounds: {error}") from error
 
         def values(point: FloatArray) -> FloatArray:
             rows = [dict(zip(box, coordinates, strict=True)) for coordinates in point.T.tolist()]

@@ -1,1 +1,1 @@
-"""Playing an arm shows others, too, with Gaussian noise."""
+"""Gaussian side information: playing an arm also gives noisy observations of other arms, along a feedback graph."""

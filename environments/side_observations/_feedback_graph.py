@@ -1,4 +1,4 @@
-"""Who sees whom, and how well: instances with side observations from matrices, files, graphs and numbered draws."""
+"""Build the feedback graph and its noise matrix from a matrix, a file, a graph or a random instance."""
 
 from __future__ import annotations
 
@@ -36,26 +36,37 @@ def instance(
     density: float | None,
     draw: int,
 ) -> tuple[FloatArray, FloatArray]:
-    """Means (K,) and noise levels (K, K), infinite where nothing is seen: checked, and what is left out drawn.
+    """Return the means (K,) and the noise matrix (K, K), infinite where unobserved; draw what is not given.
 
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
     within("draw", draw, 0, 2**32 - 2)
     if draw and means is not None and graph != "random":
-        raise ValueError(f"draw={draw} numbers what is drawn, and nothing is: leave out means, or say graph='random'")
+        raise ValueError(
+            f"draw={draw} selects a random instance, but means and graph are both fixed. Remove draw or means, or use "
+            "graph='random'."
+        )
     if directed and (graph is None or isinstance(graph, str)):
-        raise ValueError("directed says that a list of pairs is one of edges i -> j: give such a list for graph")
+        raise ValueError(
+            f"directed needs a list of edges [i, j] as graph, got graph={graph!r}. Pass such a list, or remove "
+            "directed."
+        )
     rows = _rows(sigma)
     mean = None if means is None else vector("means", means)
     k = _n_arms(rows if mean is None else mean, n_arms)
     drawn = Streams(_SEED, first=draw).instance
     mean = drawn.uniforms(_MEANS, k).ravel() if mean is None else mean
     if (density is not None) != (graph == "random"):
-        raise ValueError("graph='random' and density, the share of the other arms that an arm sees, go together")
+        raise ValueError(
+            f"graph='random' and density (the edge probability) need each other, got graph={graph!r} and "
+            f"density={density}. Pass both or neither."
+        )
     if rows is not None:
         if graph is not None:
-            raise ValueError("graph goes with one number for sigma: a matrix of levels says already who sees whom")
+            raise ValueError(
+                "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
+            )
         return mean, _matrix(rows, k)
     low, high = _interval(sigma, graph)
     if density is not None:
@@ -73,7 +84,7 @@ def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
 def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int) -> FloatArray:
     """Noise levels (K, K) of a random graph: each arm sees itself, and each other one with probability ``density``."""
     if not 0 <= density <= 1:
-        raise ValueError(f"density must lie in [0, 1], got {density:g}: the share of the other arms that an arm sees")
+        raise ValueError(f"density must lie in [0, 1], got {density:g}: it is the probability of each edge")
     sees, share = (stream.uniforms(table, n_arms**2).reshape(n_arms, n_arms) for table in (_SEES, _LEVELS))
     levels = np.where(sees < density, low + (high - low) * share, np.inf)
     np.fill_diagonal(levels, low if low == high else low * math.sqrt(high / low))
@@ -81,11 +92,11 @@ def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int)
 
 
 def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
-    """Number of arms, from what has an entry for each, if anything has."""
+    """Number of arms: the length of the means or of the noise matrix, if either is given."""
     if of_each is not None:
         return implied("n_arms", n_arms, len(of_each), "means or sigma")
     if n_arms is None:
-        raise ValueError("give means, or n_arms to have them drawn")
+        raise ValueError("The number of arms is unknown. Pass means, or n_arms to draw them at random.")
     return within("n_arms", n_arms, 1, 4096)
 
 
@@ -93,13 +104,15 @@ def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:
     """Smallest and largest level where sigma is no matrix."""
     if isinstance(sigma, int | float):
         if graph is None:
-            raise ValueError(f"sigma is the one number {sigma:g}: say who sees whom with graph=, or give K lists of K")
+            raise ValueError(
+                f"A scalar sigma ({sigma:g}) needs a feedback graph. Pass graph=..., or a K x K matrix as sigma."
+            )
         if not 0 <= sigma < np.inf:
-            raise ValueError(f"sigma must be at least 0 and finite beside a graph, got {sigma:g}")
+            raise ValueError(f"A scalar sigma must be at least 0 and finite, got {sigma:g}")
         return float(sigma), float(sigma)
     if graph != "random" or len(sigma) != 2:
         raise ValueError(
-            f"sigma is a list of {len(sigma)} numbers: give K lists of K, or [low, high] to graph='random'"
+            f"sigma is a list of {len(sigma)} numbers. Pass a K x K matrix, or [low, high] with graph='random'."
         )
     low, high = sigma
     if not 0 < low <= high < np.inf:
@@ -113,11 +126,11 @@ def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
         raise ValueError(f"sigma has {len(sigma)} rows, expected {n_arms}: one for each of the means")
     for i, row in enumerate(sigma):
         if len(row) != n_arms:
-            raise ValueError(f"sigma[{i}] has {len(row)} entries, expected {n_arms}: sigma is K lists of K numbers")
+            raise ValueError(f"sigma[{i}] has {len(row)} entries, expected {n_arms}: sigma is a K x K matrix")
     matrix = np.array([[_level(entry, i, j) for j, entry in enumerate(row)] for i, row in enumerate(sigma)])
     for j in np.flatnonzero(~np.isfinite(matrix).any(axis=0)):
         warnings.warn(
-            f"no arm sees arm {j}: column {j} of sigma is infinite, so no agent can know whether it is the best",
+            f"arm {j} is never observed: column {j} of sigma is infinite, so no agent can know whether it is the best",
             stacklevel=2,
         )
     return matrix
@@ -125,7 +138,7 @@ def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
 
 def _level(entry: Entry, i: int, j: int) -> float:
     """One noise level as a number."""
-    wanted = "a noise level is a number of at least 0, or inf where nothing is seen"
+    wanted = "a noise level is a number of at least 0, or inf for an unobserved arm"
     if entry is None:
         return np.inf
     try:
@@ -152,9 +165,11 @@ def _sees(graph: Graph | None, directed: bool, n_arms: int) -> NDArray[np.bool_]
         for group in graph:
             for k in group:
                 if not 0 <= k < n_arms:
-                    raise ValueError(f"graph names the arm {k}, expected 0..{n_arms - 1}")
+                    raise ValueError(f"graph contains arm {k}, expected 0..{n_arms - 1}")
             if directed and len(group) != 2:
-                raise ValueError(f"graph has {list(group)}: with directed=true each entry is a pair [i, j], i sees j")
+                raise ValueError(
+                    f"graph contains {list(group)}, but a directed graph needs pairs [i, j], where playing i observes j"
+                )
             sees[np.ix_(group[:1] if directed else group, group)] = True
     return sees
 
@@ -182,7 +197,9 @@ def _square(file: str | os.PathLike[str]) -> list[list[float]]:
     rows = read_numbers(file)
     for r, row in enumerate(rows, start=1):
         if len(row) != len(rows):
-            raise ValueError(f"{file}: row {r} of {len(rows)} has {len(row)} entries, expected K rows of K for sigma")
+            raise ValueError(
+                f"{file}: row {r} of {len(rows)} has {len(row)} entries, expected a K x K matrix for sigma"
+            )
     return [[math.inf if level is None else level for level in row] for row in rows]
 
 
@@ -205,7 +222,7 @@ def n_nodes(graph: Any, name: str, nodes: str) -> int:
     n = len(graph.nodes)
     if set(graph.nodes) != set(range(n)):
         raise ValueError(
-            f"the nodes of the {name} must be the {nodes} 0..{n - 1}; "
-            "networkx.convert_node_labels_to_integers numbers them"
+            f"the nodes of the {name} must be the {nodes} 0..{n - 1}. Relabel them with "
+            "networkx.convert_node_labels_to_integers."
         )
     return n

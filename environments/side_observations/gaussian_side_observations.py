@@ -1,13 +1,17 @@
-"""Gaussian arms with side observations: playing an arm shows noisy values of others, too.
+"""Gaussian bandits with side observations (side information): playing an arm also gives noisy samples of others.
 
-Playing arm i in round t shows, for every arm j with a finite ``sigma[i][j]``,
+The noise matrix ``sigma`` defines a weighted feedback graph, with an edge from i to j wherever ``sigma[i][j]`` is
+finite. Playing arm i in round t reveals, for every such arm j,
 
     X[t, j] = means[j] + sigma[i][j] * z[t, j],    z standard normal, independent over rounds and arms,
 
-and nothing of the other arms. The reward of the play is its own observation X[t, i]. An arm with an infinite
-``sigma[i][i]`` does not see itself: playing it costs regret as ever, but the reward is not shown. It stands as 0 in the
-feedback and in the log, and agents that learn from rewards alone decline such a problem. The engine draws all K
-normals of a round whoever plays, so agents that see the same arm in the same round see the same z.
+and nothing about the other arms. The reward is the arm's own observation X[t, i].
+
+An arm with an infinite ``sigma[i][i]`` has no self-loop. Playing it incurs regret as usual, but its reward is not
+observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
+
+All K normals of a round are drawn whichever arm is played. So agents that observe the same arm in the same round get
+the same z (common random numbers).
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -80,30 +84,32 @@ def play_round(
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
 class GaussianSideObservations(BaseEnvironment):
-    """Gaussian arms where playing one shows noisy values of others, with a known noise level for every pair.
+    """Gaussian bandit with side information: a feedback graph with a known noise level on each edge.
 
-    Agents know the noise levels, not the means. If every arm sees itself, agents for Gaussian rewards work unchanged.
+    Agents know the noise matrix, but not the means. If every arm observes itself, agents for Gaussian rewards work
+    unchanged.
 
-    A run stores the matrix and the graph themselves, not where they came from. Files are read, and graph objects turned
-    into edges, when the environment is declared. So a run can be resumed, verified and played on other machines without
-    the file. Two files with the same numbers are the same environment. A drawn instance depends on ``draw`` alone, not
-    on the seed of the run or the replication.
+    Files are read, and graph objects are converted to edges, when the environment is declared. A run stores the matrix
+    and the graph themselves, so it can be resumed, verified and played on other machines without the file. Two files
+    with the same numbers give the same environment. A random instance depends on ``draw`` alone, not on the seed of the
+    run or on the replication.
 
     Args:
         means: Mean of each arm. Default: drawn uniformly from [0, 1].
-        sigma: Noise levels: K lists of K numbers. The row is the arm that is played, the column the arm that is seen.
-            Use inf, "inf" or null where nothing is seen, and 0 where there is no noise. Or the name of a CSV or Parquet
-            file with these numbers, where an empty cell is infinite, too. Or one number: the level wherever the
-            ``graph`` lets an arm be seen. Or, for the graph "random", [low, high]: levels between arms are uniform on
-            this interval, and its geometric mean is the level with which an arm sees itself.
-        graph: Which other arms an arm sees, besides itself: "standard" (none), "full" (all), "cycle" (both neighbours),
-            "star" (arm 0 sees all, and all see it), "revealing" (arm 0 sees all), "random" (each other one with
-            probability ``density``). Or lists of arms that see each other: pairs are the edges of an undirected graph,
-            disjoint lists are cliques. From Python also a networkx graph whose nodes are the arms 0..K-1.
-        directed: Whether a pair [i, j] in ``graph`` means only that playing i shows j, not the reverse.
+        sigma: Standard deviations of the observations, in one of four forms. (1) A K x K noise matrix, whose row is the
+            arm played and whose column is the arm observed. Use inf, "inf" or null for no observation, and 0 for a
+            noiseless one. (2) The name of a CSV or Parquet file with this matrix, where an empty cell also means inf.
+            (3) One number, for every edge of ``graph``. (4) For the graph "random", [low, high]: levels between arms
+            are uniform on this interval, and each arm observes itself at the geometric mean of low and high.
+        graph: Feedback graph: the arms that an arm observes besides itself. "standard" (none: bandit feedback), "full"
+            (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe it),
+            "revealing" (arm 0 observes all) or "random" (each other arm with probability ``density``). Or lists of arms
+            that observe each other: pairs are the edges of an undirected graph, and disjoint lists are cliques. From
+            Python, also a networkx graph whose nodes are the arms 0..K-1.
+        directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
-        density: Probability that one arm sees another, for the graph "random".
-        draw: Number 0, 1, 2, ... of the instance, if means or graph are drawn.
+        density: Probability of each directed edge, for the graph "random".
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn.
     """
 
     examples = (
@@ -167,10 +173,10 @@ class GaussianSideObservations(BaseEnvironment):
         return gap
 
     def bound(self) -> Bound | None:
-        """Graves-Lai: the least regret per log T at which no other instance explains what was seen.
+        """Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
 
-        None where no policy is consistent, because nobody sees an arm that may be the best, and where the noise levels
-        span more than a hundred orders of magnitude, too many for the program.
+        None if no policy is consistent, because an arm that may be the best is never observed. Also None if the noise
+        levels span more than a hundred orders of magnitude, which is too many for the linear program.
         """
         try:
             least = lower_bound(self.means, self.sigma, kind="graves_lai")

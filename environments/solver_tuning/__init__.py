@@ -1,1 +1,1 @@
-"""Linear systems to solve one after another; an arm is a relaxation parameter."""
+"""Online tuning of linear solvers: each round is a linear system, and an arm is a relaxation parameter."""

@@ -1,4 +1,4 @@
-"""A preconditioner to tune: every round is a time step of the heat equation, every arm an omega (Khodak et al., 2024).
+"""Online tuning of a preconditioner: a round is a step of the heat equation, an arm an omega (Khodak et al., 2024).
 
 The heat equation on the unit square, with boundary values 0, by Crank-Nicolson steps of length ``dt``:
 
@@ -18,8 +18,8 @@ comparators: ``plain_iterations`` of conjugate gradients without preconditioner,
 that a golden-section search over omega in (0, 2) meets in each round, which on plateaus of equal counts may miss the
 least of the grid. ``unsolved`` counts systems that met the cap.
 
-What [1] does not say, or we could not see, is chosen here: n interior points on a side, kappa and source at both ends
-of a step (the trapezoidal rule), and kappa as the context.
+Provenance: details that [1] does not state, or that could not be read, are chosen here: n interior points on a side,
+kappa and source at both ends of a step (the trapezoidal rule), and kappa as the context.
 
 References:
     [1] Khodak, Chow, Balcan and Talwalkar, "Learning to Relax: Setting Solver Parameters Across a Sequence of Linear
@@ -46,7 +46,7 @@ __all__ = ["HeatEquation"]
 
 @register_environment("heat_equation", source="Khodak, Chow, Balcan and Talwalkar (2024), heat equation")
 class HeatEquation(BaseEnvironment):
-    """Time steps of the heat equation: an arm is an SSOR omega, its cost the iterations of conjugate gradients.
+    """Online solver tuning: choose the SSOR omega of conjugate gradients along the heat equation.
 
     Args:
         points: Interior points n on a side; a system has n^2 unknowns.

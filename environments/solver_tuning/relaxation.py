@@ -1,4 +1,4 @@
-"""A solver to tune: every round is a linear system, every arm an omega, and the cost is the solver's iteration count.
+"""Online tuning of successive over-relaxation (SOR): a round is a linear system, and an arm is an omega.
 
 In round t a replication draws c and b, and solves ``(A_0 + c I) x = b`` from x = 0 by successive over-relaxation with
 the arm's omega, where A_0 is the five-point Laplacian of a 10 x 10 grid [1]. The context is c, the reward minus the
@@ -82,7 +82,7 @@ def check_stopping(tolerance: float, cap: int) -> None:
 
 @register_environment("relaxation", source="Khodak, Chow, Balcan and Talwalkar (2024)")
 class Relaxation(BaseEnvironment):
-    """Linear systems solved by SOR: an arm is an omega, its cost the number of iterations.
+    """Online solver tuning: choose the omega of successive over-relaxation (SOR) for each linear system.
 
     Args:
         variance: Distribution of the shift c: "high" is Beta(1/2, 3/2), "low" is Beta(2, 6), rescaled.
@@ -129,7 +129,8 @@ class Relaxation(BaseEnvironment):
             )
         if len(interval) != 2 or not interval[0] <= lowest <= lowest + spread <= interval[1]:
             raise ValueError(
-                f"interval must be two numbers around the shifts [{lowest:g}, {lowest + spread:g}], got {interval!r}"
+                f"interval must be [low, high] and contain the shifts [{lowest:g}, {lowest + spread:g}], got "
+                f"{interval!r}"
             )
         size = streams.size
         self._context_stream, self._noise = streams.context, streams.reward

@@ -1,1 +1,1 @@
-"""Arms with fixed reward distributions, and ones that change at known rounds."""
+"""Stochastic and non-stationary bandits: K arms without a context, whose means are fixed or change over time."""

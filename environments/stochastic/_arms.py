@@ -1,4 +1,4 @@
-"""What environments of K independent arms share: the instance, the gaps and the feedback."""
+"""Shared parts of environments with K independent arms: the instance, the gaps and the feedback."""
 
 from __future__ import annotations
 
@@ -67,7 +67,9 @@ def instance(
     if prior is not None:
         return _drawn(streams.instance, n_arms, priors, prior)
     if best is None or gap is None:
-        raise ValueError("best and gap go together: best=0.5, gap=0.1, n_arms=10")
+        raise ValueError(
+            f"best and gap are both required, got best={best} and gap={gap}. Example: best=0.5, gap=0.1, n_arms=10"
+        )
     if gap < 0:
         raise ValueError(f"gap must be at least 0, got {gap:g}: the other arms have mean best - gap")
     return _finite(np.append(best, np.full(n_arms - 1, best - gap))[:, None])
@@ -192,7 +194,7 @@ class Arms:
     Those that it is the base of add their ``problem``, and change the means in `observe`.
 
     The noise of round t is one number per replication, whichever arm is played: agents that play the same arm in the
-    same round get the same reward, and Bernoulli rewards are monotone in the mean.
+    same round get the same reward (common random numbers), and Bernoulli rewards are monotone in the mean.
 
     Args:
         streams: Streams of the batch; noise comes from ``streams.reward``.
@@ -241,10 +243,10 @@ class Arms:
 
 
 class SteadyArms(Arms):
-    """Arms whose means stay as they are."""
+    """Stationary arms, whose means do not change."""
 
     def fewest_samples(self, delta: float) -> float | None:
-        """Lower bound on the mean samples of an agent that names the best arm; None where instances differ."""
+        """Lower bound on the sample complexity of best-arm identification; None where instances differ."""
         noise = None if self.sd is None else float(self.sd[0])
         if (
             self.means.shape[1] > 1

@@ -1,4 +1,4 @@
-"""Bernoulli arms: the reward of arm a is 1 with probability ``means[a]``, else 0."""
+"""Stochastic Bernoulli bandits: the reward of arm a is 1 with probability ``means[a]``, else 0."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ PRIORS: dict[str, Prior] = {
 
 @register_environment("bernoulli", source="Lai and Robbins (1985)")
 class Bernoulli(SteadyArms):
-    """Bernoulli arms.
+    """Stochastic multi-armed bandit with Bernoulli rewards.
 
     Args:
         means: Success probability of each arm; or use ``best``, ``gap`` and ``n_arms``, or ``prior`` and ``n_arms``.

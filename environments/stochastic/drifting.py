@@ -1,4 +1,4 @@
-"""Bernoulli arms whose means drift a little in every round (Slivkins and Upfal, 2008).
+"""Non-stationary (restless) bandits: Bernoulli arms whose means drift in every round (Slivkins and Upfal, 2008).
 
 The mean of each arm starts uniformly in [0, 1] and does a random walk: normal steps, reflected at 0 and 1. Arms drift
 independently, and differently in every replication. Regret is measured against the best arm of each round, and grows in
@@ -31,7 +31,7 @@ def drift(means: FloatArray, steps: FloatArray, volatility: float) -> None:
 
 @register_environment("drifting", source="Slivkins and Upfal (2008)")
 class Drifting(Arms):
-    """Bernoulli arms whose means do random walks.
+    """Non-stationary (restless) Bernoulli bandit whose means follow random walks.
 
     Args:
         n_arms: Number of arms K.

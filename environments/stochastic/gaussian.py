@@ -1,4 +1,4 @@
-"""Gaussian arms with known noise: the reward of arm a is ``means[a] + sd[a] * z`` with z standard normal."""
+"""Stochastic Gaussian bandits: the reward of arm a is ``means[a] + sd[a] * z``, with z standard normal."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PRIORS: dict[str, Prior] = {
 
 @register_environment("gaussian", source="Lai and Robbins (1985)")
 class Gaussian(SteadyArms):
-    """Gaussian arms; the noise level is known to the agents.
+    """Stochastic multi-armed bandit with Gaussian rewards of known variance.
 
     Args:
         means: Mean of each arm; or use ``best``, ``gap`` and ``n_arms``, or ``prior`` and ``n_arms``.

@@ -1,8 +1,8 @@
-"""Bernoulli arms whose means are all drawn anew now and then.
+"""Piecewise-stationary bandits with random change points, at which all Bernoulli means are drawn anew.
 
-In every round this happens with probability ``1 / every``, in each replication at other times and with other means, so
-that a result does not depend on one sequence of changes. For changes that you choose, see `piecewise`. Regret is
-measured against the best arm of each round.
+Each round is a change point with probability ``1 / every``. Times and means differ between replications, so that a
+result does not depend on one sequence of changes. To choose the change points, see `piecewise`. Regret is measured
+against the best arm of each round.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ __all__ = ["Jumping"]
 
 @register_environment("jumping", source="this project; the setting of Garivier and Moulines (2011)")
 class Jumping(Arms):
-    """Bernoulli arms whose means jump at random times.
+    """Non-stationary Bernoulli bandit whose means are drawn anew at random change points.
 
     Args:
         n_arms: Number of arms K.
-        every: Average rounds between two changes, at least 1.
+        every: Mean number of rounds between two change points, at least 1.
         low: Smallest mean. Means are drawn uniformly.
         high: Largest mean.
     """

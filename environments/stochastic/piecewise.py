@@ -1,6 +1,6 @@
-"""Arms whose means change at given rounds: the piecewise-stationary setting of Garivier and Moulines (2011).
+"""Piecewise-stationary bandits: the means switch at given change points (Garivier and Moulines, 2011).
 
-Regret is measured against the best arm of each round, not against the best fixed arm.
+Regret is dynamic: it is measured against the best arm of each round, not against the best fixed arm.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ __all__ = ["Piecewise"]
 
 @register_environment("piecewise", source="Garivier and Moulines (2011), Section 2")
 class Piecewise(Arms):
-    """Bernoulli or Gaussian arms whose means change at given rounds.
+    """Non-stationary Bernoulli or Gaussian bandit whose means switch at given change points.
 
     Args:
         means: Means of each segment, S lists of K numbers.
-        starts: First round of each segment, increasing; the first one is 1.
+        starts: Change points: the first round of each segment, increasing; the first one is 1.
         rewards: "bernoulli", or "gaussian" with standard deviation ``sd``.
         sd: Standard deviation of Gaussian noise, one number or one per arm.
     """

@@ -1,4 +1,4 @@
-"""Arms that are replaced now and then, such as the articles of a news page (Chapelle and Li, 2011, Table 1).
+"""Mortal bandits: arms expire and are replaced, like the articles of a news page (Chapelle and Li, 2011, Table 1).
 
 There are always K Bernoulli arms. With a certain probability per round, one of them retires, and a new arm takes its
 place. Means are drawn from a Beta distribution. Agents are told which arm is new, and forget what they knew of the old
@@ -23,7 +23,7 @@ __all__ = ["ReplacedArms"]
 
 @register_environment("replaced_arms", source="Chapelle and Li (2011), Sect. 3")
 class ReplacedArms(Arms):
-    """Bernoulli arms, one of which is replaced now and then.
+    """Non-stationary Bernoulli bandit with mortal arms, which are replaced by new ones at random times.
 
     Args:
         n_arms: Number of arms K.

@@ -51,9 +51,9 @@ def test_with_noise_the_point_that_looked_best_is_judged_by_its_true_value():
 
 
 def test_a_box_that_does_not_fit_is_refused():
-    with pytest.raises(BadParameter, match=r"heat .* lowest and a highest"):
+    with pytest.raises(BadParameter, match=r"heat must have finite bounds \(low, high\)"):
         register_function("oven", heat=(250, 150))
-    with pytest.raises(BadParameter, match="say between which values"):
+    with pytest.raises(BadParameter, match="Bounds are required for each argument"):
         register_function("oven")
-    with pytest.raises(BadParameter, match="do not fit: missing a required argument: 'minutes'"):
+    with pytest.raises(BadParameter, match="do not match its bounds: missing a required argument: 'minutes'"):
         register_function("oven", heat=(0, 1))(lambda heat, minutes: 0.0)

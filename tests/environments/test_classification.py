@@ -226,7 +226,7 @@ def test_a_log_of_shown_arms_is_refused(tmp_path, monkeypatch, header, label, si
             "breast_cancer, covertype_like or a file, such as flowers.csv, got 'iris'",
         ),
         ({"data": "flowers.csv"}, "label is missing: name the column of flowers.csv that holds the classes"),
-        ({"data": "digits", "label": "y"}, "label and digest go with a file of yours"),
+        ({"data": "digits", "label": "y"}, "label and digest apply only to a file"),
     ],
 )
 def test_a_wrong_name_is_refused_in_one_line(table, parameters, message):

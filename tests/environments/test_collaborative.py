@@ -213,11 +213,11 @@ def test_a_learner_that_plays_in_turn_must_stand_by_its_arm():
     zeros, ones = np.zeros((1, 3), dtype=np.int64), np.ones((2, 3), dtype=np.int64)
     first, second = np.array([0]), np.array([1])
     reward = env.play_in_turn(1, second, zeros).copy()
-    with pytest.raises(ValueError, match=r"one of the learners \[1\] has played"):
+    with pytest.raises(ValueError, match=r"one of the learners \[1\] has already played"):
         env.play_in_turn(1, second, zeros)
     assert (env.step(1, np.zeros((2, 3), dtype=np.int64)).reward[1] == reward).all()
     env.play_in_turn(2, first, zeros)
-    with pytest.raises(ValueError, match="a learner played in turn"):
+    with pytest.raises(ValueError, match="differs from the arm that it played in turn"):
         env.step(2, ones)
 
 
@@ -266,7 +266,7 @@ def test_the_command_line_keeps_learners_apart_and_warns_in_one_line(bandits, pl
 
 BAD = [
     ({"n_learners": 3}, "n_learners is 3 for 4 bandits"),
-    ({"n_learners": 2, "n_bandits": 2, "assignment": [0, 0]}, "nobody learns bandit 1"),
+    ({"n_learners": 2, "n_bandits": 2, "assignment": [0, 0]}, "bandit 1 has no learner"),
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0, 2]}, r"assignment\[1\] = 2, expected a bandit 0..1"),
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0]}, "assignment has 1 entries, expected 2"),
     ({"n_learners": 2, "n_bandits": 1, "network": [[0, 0.9], [1, 0]]}, "row 0 of network sums to 0.9, expected 1"),
@@ -275,19 +275,19 @@ BAD = [
     ({"n_learners": 2, "n_bandits": 1, "network": [[0], [1]]}, r"network\[0\] has 1 entries, expected 2"),
     ({"network": "circle"}, "network must be complete, ring"),
     ({"network": "missing.csv"}, "cannot read missing.csv"),
-    ({"network": "ring", "edge_probability": 0.5}, "edge_probability .*'erdos_renyi'"),
+    ({"network": "ring", "edge_probability": 0.5}, "edge_probability=0.5 applies only to network='erdos_renyi'"),
     ({"network": "erdos_renyi", "edge_probability": 0.0}, r"edge_probability must lie in \(0, 1\]"),
     ({"network": "erdos_renyi", "edge_probability": 0.01}, "no random graph with edge_probability 0.01"),
     ({"n_learners": 2, "means": [[0.5, 1.5]]}, r"means\[0\]\[1\] = 1.5: the mean of a Bernoulli arm"),
     ({"n_learners": 2, "means": [[0.5, 0.5], [0.5]]}, r"means\[1\] has 1 numbers, expected 2"),
     ({"n_learners": 2, "means": []}, "means is empty: .* for each bandit"),
-    ({"n_learners": 2, "means": [[0.5]], "n_arms": 3}, "n_arms is 3 but means says 1"),
+    ({"n_learners": 2, "means": [[0.5]], "n_arms": 3}, "n_arms is 3, but means implies 1"),
     ({"n_bandits": 5, "n_arms": 3}, r"n_arms \(3\) must be at least n_bandits \(5\)"),
     ({"loss": 1.5}, r"loss must lie in \[0, 1\]"),
     ({"delay": -1}, "delay must be at least 0"),
     ({"budget": -1}, "budget must be at least 0"),
-    ({"away": [[24, 1, 2]]}, r"away lists \[learner, first round, last round\]"),
-    ({"splits": [[5, 1, 2]]}, r"splits lists \[first round, last round, n\]"),
+    ({"away": [[24, 1, 2]]}, r"away must be \[learner, first round, last round\]"),
+    ({"splits": [[5, 1, 2]]}, r"splits must be \[first round, last round, n\]"),
     ({"peers": 0}, "peers must be at least 1"),
 ]
 
@@ -332,7 +332,7 @@ def test_groups_larger_than_some_bandit_are_warned_of():
 
 
 def test_groups_larger_than_learners_know_are_declined():
-    with pytest.raises(UnsupportedProblem, match=r"groups of 3.* groups of 2"):
+    with pytest.raises(UnsupportedProblem, match=r"groups of 3.* peers=2"):
         simulate(environment("collaborative", peers=2), aware(3), horizon=5)
 
 

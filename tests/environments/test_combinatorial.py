@@ -113,8 +113,8 @@ def test_below_the_first_click_nobody_looked():
     ("name", "parameters", "message"),
     [
         ("ranking", {**ARTICLES, "n_places": 5}, "n_places .*4, got 5"),
-        ("ranking", {**ARTICLES, "looks": [1, 0.5]}, "looks belongs to clicks='anywhere', and here clicks is 'first'"),
-        ("ranking", {**ANYWHERE, "looks": [0.5, 1]}, "looks must be 2 probabilities above 0, .* none larger"),
+        ("ranking", {**ARTICLES, "looks": [1, 0.5]}, "looks applies only to clicks='anywhere', got clicks='first'"),
+        ("ranking", {**ANYWHERE, "looks": [0.5, 1]}, "looks must be 2 probabilities above 0, .* non-increasing"),
         ("assortment", {**SHOP, "n_places": 5}, "n_places .*4, got 5"),
         (
             "assortment",
@@ -122,7 +122,7 @@ def test_below_the_first_click_nobody_looked():
             r"prices must be 4 positive .* got \[1.0\]",
         ),
         ("several_arms", {"means": [0.1, 0.2], "lists": [[0, 0]]}, r"lists\[0\] must name different arms from 0 to 1"),
-        ("several_arms", {"means": [0.1, 0.2]}, "n_places=.* lists="),
+        ("several_arms", {"means": [0.1, 0.2]}, "exactly one of n_places .* and lists"),
     ],
 )
 def test_a_wrong_list_gets_one_line(name, parameters, message):

@@ -51,18 +51,18 @@ def test_two_best_options_have_no_bound():
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ({}, r"in one way: ratings=\[1200, 1100\], or wins"),
-        ({"ratings": [1, 2], "n_options": 2}, "in one way"),
+        ({}, r"exactly one of ratings=\[1200, 1100\], wins"),
+        ({"ratings": [1, 2], "n_options": 2}, "exactly one of"),
         ({"ratings": []}, "ratings.* is (empty|not a finite number)"),
         ({"ratings": [1.0, math.nan]}, "ratings.* is (empty|not a finite number)"),
         ({"n_options": 0}, "n_options must be at least 1, got 0"),
-        ({"n_options": 3, "spread": 0}, "spread is the standard deviation of Elo ratings"),
-        ({"wins": [[0.5, 0.7]]}, r"a row and a column for each option|wins\[1\] has 1 numbers"),
-        ({"wins": [[0.5, 0.7], [0.3]]}, r"a row and a column for each option|wins\[1\] has 1 numbers"),
+        ({"n_options": 3, "spread": 0}, r"spread \(the standard deviation of Elo ratings\) must lie in"),
+        ({"wins": [[0.5, 0.7]]}, r"must be a square matrix|wins\[1\] has 1 numbers"),
+        ({"wins": [[0.5, 0.7], [0.3]]}, r"must be a square matrix|wins\[1\] has 1 numbers"),
         ({"wins": [[0.5, 1.7], [-0.7, 0.5]]}, "probabilities, from 0 to 1"),
         ({"wins": [[0.5, 0.7], [0.4, 0.5]]}, r"wins\[0\]\[1\] and wins\[1\]\[0\] must add up to 1, got 0.7 and 0.4"),
         ({"wins": [[0.6, 0.7], [0.3, 0.5]]}, "an option wins half of the comparisons with itself"),
-        ({"wins": [[0.5, 0.6, 0.4], [0.4, 0.5, 0.6], [0.6, 0.4, 0.5]]}, "none is the best"),
+        ({"wins": [[0.5, 0.6, 0.4], [0.4, 0.5, 0.6], [0.6, 0.4, 0.5]]}, "no Condorcet winner"),
     ],
 )
 def test_what_is_wrong_is_said_in_one_line(parameters, message):

@@ -38,7 +38,7 @@ def test_of_a_table_the_checked_rows_are_played():
     env = environment("failures", data=table, right="right").build(Streams(0, 2))
     assert env.problem.arm_values.shape == (30, 1)
     assert env.wrong.sum(axis=0).tolist() == [10, 10]
-    with pytest.raises(BadParameter, match="no error among 10 checked answers"):
+    with pytest.raises(BadParameter, match="no error among 10 checked predictions"):
         environment("failures", data=table[table.right == 1][:10], right="right").build(Streams(0, 2))
 
 
@@ -46,7 +46,7 @@ def test_of_a_table_the_checked_rows_are_played():
     ("parameters", "message"),
     [
         ({"data": "shapes"}, "data must be made, digits or a file"),
-        ({"label": "truth"}, "label goes with a file of yours"),
+        ({"label": "truth"}, "label applies only to a file"),
         ({"neighbours": 0}, "neighbours must be at least 1"),
     ],
 )

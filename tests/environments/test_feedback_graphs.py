@@ -106,8 +106,8 @@ BAD_FILES = {
     "missing": (None, "cannot read noise.csv: No such file or directory"),
     "text": ("1,1,1\n\n1,one,1\n1,1,1\n", "noise.csv: row 3, column 2: 'one' is not a number"),
     "header": ("a,b,c\n1,1,1\n1,1,1\n1,1,1\n", "row 1, column 1: 'a' is not a number; .* without a header"),
-    "not square": ("1,1,1\n1,1,1\n", "noise.csv: row 1 of 2 has 3 entries, expected K rows of K"),
-    "ragged": ("1,1,1\n1,1\n1,1,1\n", "noise.csv: row 2 of 3 has 2 entries, expected K rows of K"),
+    "not square": ("1,1,1\n1,1,1\n", "noise.csv: row 1 of 2 has 3 entries, expected a K x K matrix"),
+    "ragged": ("1,1,1\n1,1\n1,1,1\n", "noise.csv: row 2 of 3 has 2 entries, expected a K x K matrix"),
     "empty": ("\n", "noise.csv holds no numbers"),
     "two arms": ("1,1\n1,1\n", "sigma has 2 rows, expected 3"),
     "nan": ("1,1,1\n1,nan,1\n1,1,1\n", r"sigma\[1\]\[1\] = nan"),
@@ -181,7 +181,11 @@ def nodes(*names):
     ("graph", "how", "message"),
     [
         (networkx.path_graph(5), {}, "the graph has 5 nodes, but there are 4 arms"),
-        (nodes("a", "b", "c", "d"), {}, r"must be the arms 0\.\.3; networkx.convert_node_labels_to_integers"),
+        (
+            nodes("a", "b", "c", "d"),
+            {},
+            r"must be the arms 0\.\.3\. Relabel them with networkx.convert_node_labels_to_integers",
+        ),
         (nodes(1, 2, 3, 4), {}, r"must be the arms 0\.\.3"),
         (networkx.DiGraph([(0, 1), (2, 3)]), {"directed": False}, "the graph is directed, but directed=False"),
         (networkx.path_graph(4), {"directed": True}, "the graph is undirected, but directed=True"),

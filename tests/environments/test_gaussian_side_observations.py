@@ -147,19 +147,19 @@ REFUSED = {
     "too few rows": ({"sigma": [[1, 1, 1]]}, "sigma has 1 rows, expected 3"),
     "a short row": ({"sigma": [[1, 1, 1], [1, 1], [1, 1, 1]]}, r"sigma\[1\] has 2 entries, expected 3"),
     "no graph": ({"sigma": 1.0}, "graph="),
-    "both": ({"sigma": SIGMA, "graph": "full"}, "graph goes with one number"),
+    "both": ({"sigma": SIGMA, "graph": "full"}, "already defines the feedback graph"),
     "infinite level": ({"sigma": INF, "graph": "full"}, "sigma must be at least 0 and finite"),
     "negative level": ({"sigma": -1.0, "graph": "full"}, "sigma must be at least 0 and finite"),
     "no such graph": ({"graph": "wheel"}, "graph must be"),
-    "no such arm": ({"graph": [[0, 3]]}, "graph names the arm 3"),
-    "negative arm": ({"graph": [[0, -1]]}, "graph names the arm -1"),
-    "directed triple": ({"graph": [[0, 1, 2]], "directed": True}, "each entry is a pair"),
-    "directed by name": ({"graph": "star", "directed": True}, "directed says that a list of pairs"),
-    "directed matrix": ({"sigma": SIGMA, "directed": True}, "directed says that a list of pairs"),
-    "another number of arms": ({"graph": "full", "n_arms": 4}, "n_arms is 4 .* 3"),
+    "no such arm": ({"graph": [[0, 3]]}, "graph contains arm 3"),
+    "negative arm": ({"graph": [[0, -1]]}, "graph contains arm -1"),
+    "directed triple": ({"graph": [[0, 1, 2]], "directed": True}, "a directed graph needs pairs"),
+    "directed by name": ({"graph": "star", "directed": True}, "directed needs a list of edges"),
+    "directed matrix": ({"sigma": SIGMA, "directed": True}, "directed needs a list of edges"),
+    "another number of arms": ({"graph": "full", "n_arms": 4}, "n_arms is 4, .* implies 3"),
     "interval of a fixed graph": ({"graph": "full", "sigma": [0.5, 2]}, "sigma is a list of 2 numbers"),
     "row of levels": ({"sigma": [1, 2, 3]}, "sigma is a list of 3 numbers"),
-    "nothing drawn": ({"graph": "full", "draw": 1}, "draw=1 numbers what is drawn"),
+    "nothing drawn": ({"graph": "full", "draw": 1}, "draw=1 selects a random instance"),
     "density of a fixed graph": ({"graph": "full", "density": 0.5}, "graph='random' and density"),
     "no density": ({"graph": "random"}, "graph='random' and density"),
     "density": ({"graph": "random", "density": 1.5}, r"density must lie in \[0, 1\], got 1.5"),
@@ -168,8 +168,8 @@ REFUSED = {
     "interval from 0": ({"graph": "random", "density": 0.5, "sigma": [0, 1]}, "0 < low <= high"),
     "interval without end": ({"graph": "random", "density": 0.5, "sigma": [1, INF]}, "0 < low <= high"),
     "three numbers": ({"graph": "random", "density": 0.5, "sigma": [1, 2, 3]}, "sigma is a list of 3 numbers"),
-    "matrix and random": ({"graph": "random", "density": 0.5, "sigma": SIGMA}, "graph goes with one number"),
-    "no arms": ({"means": None, "graph": "full"}, "give means, or n_arms"),
+    "matrix and random": ({"graph": "random", "density": 0.5, "sigma": SIGMA}, "already defines the feedback graph"),
+    "no arms": ({"means": None, "graph": "full"}, "Pass means, or n_arms"),
     "0 arms": ({"means": None, "graph": "full", "n_arms": 0}, "n_arms must lie in 1..4096, got 0"),
 }
 
@@ -194,7 +194,7 @@ def test_an_arm_that_nobody_sees_is_warned_of_and_never_preferred():
         "gaussian_side_observations", means=[0.1, 0.9, 0.2], sigma=[[1, None, 1], [1, None, 1], [1, None, 1]]
     )
     for name in ("pooled_ucb", "pooled_thompson", "ucb_n", "ucb_max_n", "greedy", "ucb_lp"):
-        with pytest.warns(UserWarning, match="no arm sees arm 1"):
+        with pytest.warns(UserWarning, match="arm 1 is never observed"):
             log = simulate(world, agent(name), horizon=50, replications=5, extras=["pulls"])
         pulls = np.array(log.to_pandas(at=50)["pulls"].to_list())
         assert (pulls[:, 1] == 0).all(), name
@@ -216,7 +216,7 @@ def test_its_bound_is_the_graves_lai_constant(means, sigma, constant):
 
 
 def test_it_has_no_bound_where_nobody_sees_an_arm():
-    with pytest.warns(UserWarning, match="no arm sees arm 1"):
+    with pytest.warns(UserWarning, match="arm 1 is never observed"):
         world = environment("gaussian_side_observations", means=[0.5, 0.9], sigma=[[1, INF], [1, INF]]).build(
             Streams(0, 2)
         )

@@ -94,7 +94,7 @@ WRONG = [
     ({"n_features": 2}, "n_arms must be at least 1, got None"),
     ({"n_arms": 2, "n_features": 0}, "n_features must be at least 1, got 0"),
     ({"n_arms": 0, "n_features": 2}, "n_arms must be at least 1, got 0"),
-    ({"features": [[1.0, 2.0]], "n_features": 3}, "n_features is 3 but features says 2"),
+    ({"features": [[1.0, 2.0]], "n_features": 3}, "n_features is 3, but features implies 2"),
     ({"n_arms": 2, "n_features": 2, "parameter": [1.0]}, "parameter must be 2 numbers, one for each feature, got 1"),
     ({"n_arms": 2, "n_features": 2, "parameter": [[1.0, 0.0]]}, "parameter must be 2 lists of 2 numbers, got 1 lists"),
     ({"n_arms": 2, "n_features": 2, "parameter": [1.0, float("nan")]}, "parameter[0][1] = nan is not a finite number"),

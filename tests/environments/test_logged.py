@@ -106,7 +106,7 @@ def test_policies_gain_nothing_by_learning_from_noise(monkeypatch):
 def test_an_agent_that_wants_what_was_never_shown_ends_with_one_line(log, policy):
     rows = "".join(f"{i % 2},{'ab'[i % 2]},0.5,1\n" for i in range(24))  # too few to contradict the propensities
     opposite = policy(lambda context: context[0] < 0)
-    with pytest.raises(PlayError, match="never wants the arm"):
+    with pytest.raises(PlayError, match="never chose the logged arm"):
         simulate(log("x,article,p,click\n" + rows), opposite, horizon=5, replications=2)
 
 
@@ -204,14 +204,14 @@ def test_columns_with_usual_names_need_not_be_named(log):
 @pytest.mark.parametrize(
     ("text", "parameters", "complaint"),
     [
-        (CLICKS, {"propensity": None}, "which column holds the propensities"),
+        (CLICKS, {"propensity": None}, "no column of propensities was found"),
         (CLICKS, {"propensity": "q"}, "no column 'q': it has age, country"),
         (CLICKS.replace("0.5", "0", 1), {}, r"column 'p', row 1 is 0, expected a probability above 0"),
         (CLICKS.replace("0.5", "-0.5", 1), {}, "row 1 is -0.5, expected a probability above 0"),
         (CLICKS.replace("0.5", "50"), {}, "row 1 is 50, expected a .* at most 1: divide percentages by 100"),
         (CLICKS.replace(",1\n", ",\n"), {}, "column 'click', row 1 is empty"),
-        (CLICKS.replace("0.5", "0.1"), {}, r"arm 'a' was shown in 200 of 400 rows, where they say 40\."),
-        (CLICKS.replace(",a,", ",A,", 2), {}, r"arm 'A' was shown in 2 of 400 rows, where they say 200\."),
+        (CLICKS.replace("0.5", "0.1"), {}, r"arm 'a' was shown in 200 of 400 rows, but they imply 40\."),
+        (CLICKS.replace(",a,", ",A,", 2), {}, r"arm 'A' was shown in 2 of 400 rows, but they imply 200\."),
         (CLICKS.replace(",b,", ",a,"), {}, "column 'article' holds one arm, 'a'"),
         (CLICKS.replace(",1\n", ",yes\n"), {}, "column 'click' is not made of numbers; rewards are numbers"),
         ("article,p,click\n", {}, "has no rows"),

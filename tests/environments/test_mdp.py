@@ -64,10 +64,10 @@ def test_thirds_in_single_precision_are_probabilities():
 @pytest.mark.parametrize(
     ("parameters", "message"),
     [
-        ({"transitions": [[[1.0]]], "rewards": [[0.5, 0.5]]}, r"expected shapes \(S, K\) and \(S, K, S\)"),
+        ({"transitions": [[[1.0]]], "rewards": [[0.5, 0.5]]}, r"must have shapes \(S, K\) and \(S, K, S\)"),
         ({"transitions": [[[0.9]]], "rewards": [[0.5]]}, r"transitions\[0\]\[0\] must be probabilities with the sum 1"),
         ({"transitions": [[[1.0]]], "rewards": [[1.5]]}, r"rewards must lie in \[0, 1\]"),
-        ({"transitions": [[[1.0]], []], "rewards": [[0.5], [0.5]]}, "as many entries for each state and action"),
+        ({"transitions": [[[1.0]], []], "rewards": [[0.5], [0.5]]}, "must be rectangular arrays"),
         ({"transitions": [[[1.0]]], "rewards": [[0.5]], "episode": 0}, "episode must be at least 1"),
     ],
 )

@@ -131,7 +131,7 @@ def test_play_by_the_context_is_between_the_best_fixed_omega_and_hindsight():
         ({"points": 15}, "lowest: the shift -0.15 makes the 15 x 15 system singular or indefinite"),
         ({"points": 0}, "points must lie in 1..200"),
         ({"spread": -1.0}, "spread must be at least 0"),
-        ({"interval": [0.0, 1.0]}, "interval must be two numbers around the shifts"),
+        ({"interval": [0.0, 1.0]}, r"interval must be \[low, high\] and contain the shifts"),
         ({"tolerance": 1.0}, "tolerance must lie in"),
         ({"cap": 0}, "cap must lie in"),
         ({"variance": "middling"}, "variance must be"),

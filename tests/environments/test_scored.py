@@ -108,7 +108,7 @@ def test_a_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeyp
         ({"scores": ["small", "small"]}, "two or more different columns"),
         ({"scores": ["small", "huge"]}, "answers.csv has no column 'huge': it has small, length, large"),
         ({"scores": "small"}, r"scores must be a list of words, such as \[a, b\], got 'small'"),
-        ({"features": ["length", "large"]}, "'large' is among the features"),
+        ({"features": ["length", "large"]}, "'large' is a score or a cost.* Remove it from features"),
         ({"costs": [0.1]}, r"costs must be 2 .* got \[0.1\]"),
         ({"costs": [0.1, float("inf")]}, "costs must be 2 finite numbers"),
     ],

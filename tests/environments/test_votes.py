@@ -49,7 +49,7 @@ def test_votes_are_read_as_people_write_them(columns):
 @pytest.mark.parametrize(
     ("columns", "message"),
     [
-        ({"score": [1, 2, 3]}, "name the column that says who was preferred winner"),
+        ({"score": [1, 2, 3]}, "no column with the preferred option was found. Name it winner"),
         ({"winner": ["x", "x", "x"]}, "row 2 is 'x', expected model_a, model_b.* tie"),
     ],
 )

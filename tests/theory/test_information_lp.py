@@ -276,7 +276,7 @@ def test_duplicate_arms_leave_the_value_alone():
         ([1, math.nan], np.ones((2, 2)), r"means\[1\] = nan is not a finite number"),
         ([], np.ones((0, 0)), r"means has shape \(0,\)"),
         ([1, 0], [[1e-80, 1], [1e80, 1]], "too wide"),
-        ([1e308, -1e308], np.ones((2, 2)), "range over more than a double holds"),
+        ([1e308, -1e308], np.ones((2, 2)), "the range of the means, .* overflows a double"),
     ],
 )
 def test_wrong_entries_are_named(means, sigma, message):
