@@ -1,11 +1,16 @@
-"""Declared experiments, one file each. Import from here, never from a file: ``from bandits.experiments import ...``."""
+"""Registered experiments, and the trials and recipes that neural experiments use.
+
+Bandit experiments lie at the top level, one per module, and neural experiments in the subpackages. The methods that the
+latter compare are in `bandits.neural.methods`. Run an experiment with ``bandits run NAME``, or import its declaration
+from its module: ``from bandits.experiments.quickstart import EXPERIMENT``.
+"""
 
 from __future__ import annotations
 
 import sys
 
 if __name__ != "bandits.experiments":
-    raise ImportError("import bandits.experiments: the bare name 'experiments' is only a folder of the checkout")
+    raise ImportError("'experiments' is only a folder of the checkout. Import bandits.experiments instead.")
 
 from bandits.registry import export_folder
 

@@ -1,4 +1,4 @@
-"""What the experiments on Gaussian arms that show others share: instances and agents.
+"""Instances and agents that the experiments on Gaussian side observations share.
 
 The worked instances are small examples, named E1, E2 and so on.
 """

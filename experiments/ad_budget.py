@@ -1,4 +1,4 @@
-"""How do I spend my ad budget over the day?
+"""Bandits with knapsacks: pacing a daily ad budget.
 
 Five ads, 1,000 searches a day, and money for 250 clicks. The ad that sells most is also clicked most, so an agent that
 looks at sales alone has spent everything by the afternoon. Sales and clicks are drawn anew in every replication.
@@ -14,7 +14,7 @@ __all__ = ["EXPERIMENT"]
 EXPERIMENT = register_experiment(
     Experiment(
         name="ad_budget",
-        summary="How do I spend my ad budget over the day?",
+        summary="Bandits with knapsacks: pacing a daily ad budget over five ads.",
         agents=[
             agent("thompson_lp"),
             agent("ucb_bwk"),

@@ -1,9 +1,9 @@
-"""When is it worth asking people which of two episodes was better?
+"""Preference-based reinforcement learning: rules for when to query which of two episodes was better.
 
-`preference_psrl` sees no reward, only answers. Its published rule asks where its beliefs disagree by more than epsilon.
-Two controls ask about as often: in the first episodes only, or in a share of them, drawn at random. 400 pairs of
-episodes on three processes: a river to swim up, a newsletter that can annoy (277 pairs, for they are longer), and five
-steps that must all be right. docs/asking.md has what came out, after five CPU minutes.
+`preference_psrl` observes no reward, only preferences. Its published rule queries where its beliefs disagree by more
+than epsilon. Two controls query about as often: in the first episodes only, or in a random share of them. 400 pairs of
+episodes on three processes: RiverSwim, a newsletter that can annoy (277 pairs, because they are longer), and five steps
+that must all be right. Five CPU minutes. The results are in docs/episodic-rl.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -28,7 +28,7 @@ LADDER = {
 EXPERIMENT = register_experiment(
     Experiment(
         name="asking",
-        summary="When is it worth asking which of two episodes was better?",
+        summary="Preference-based reinforcement learning: adaptive queries against early and random ones.",
         environments=[
             environment("preferred_episodes").named("river"),
             environment("preferred_episodes", **NEWSLETTER, episode=12).named("newsletter"),

@@ -1,8 +1,8 @@
-"""Which arm is best, with an error of 10 %? Samples until the answer, beside the lower bound of every agent.
+"""Best-arm identification with fixed confidence: sample complexity at delta = 0.1, against the lower bound.
 
 The two instances of Garivier and Kaufmann (2016, Table 1). Their Track-and-Stop takes 4052 samples on the first and
-1406 on the second, on average. Every agent plays with the rule that authors use in practice, and with one that is
-proved. Some minutes on two cores; seconds with --smoke, which plays an easier instance.
+1406 on the second, on average. Every agent plays with the stopping rule that authors use in practice, and with one that
+is proved. Some minutes on two cores; seconds with --smoke, which plays an easier instance.
 
 References:
     Garivier and Kaufmann, "Optimal Best Arm Identification with Fixed Confidence", COLT 2016.
@@ -15,7 +15,7 @@ RACES = ("kl_lucb", "lucb", "successive_elimination")  # they stop by a proved r
 EXPERIMENT = register_experiment(
     Experiment(
         name="best_arm",
-        summary="Samples until the best arm is known with an error of 10 %, beside the lower bound.",
+        summary="Best-arm identification with fixed confidence: sample complexity against the lower bound.",
         environments=[
             environment("bernoulli", means=[0.5, 0.45, 0.43, 0.4]).named("four close arms"),
             environment("bernoulli", means=[0.3, 0.21, 0.2, 0.19, 0.18]).named("one arm ahead of four"),

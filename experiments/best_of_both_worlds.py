@@ -1,13 +1,13 @@
-"""An adversary against UCB: eight arms whose rewards go up and down together, in phases that get longer.
+"""Stochastic and adversarial bandits (best of both worlds): eight arms whose means rise and fall together.
 
-In every round the best arm is ahead by 0.125, as on ordinary arms. But in one phase all others pay 0.875 and in the
-next nothing. An agent that compares means of different phases is led astray. The phases are those of Zimmert and Seldin
-(2021, experiments): their lengths grow by a factor of 1.6. A minute on two cores.
+In every round the best arm is ahead by 0.125, as on the stochastic arms. But in one phase all others pay 0.875 and in
+the next nothing. An agent that compares means of different phases is led astray. The phases are those of Zimmert and
+Seldin (2021, experiments): their lengths grow by a factor of 1.6. A minute on two cores.
 
-What came out (100 replications, 95 % intervals): tsallis_inf loses 548 +- 31 on ordinary arms and 533 +- 26 against the
+Results (100 replications, 95 % intervals): tsallis_inf loses 548 +- 31 on stochastic arms and 533 +- 26 against the
 adversary, "best of both worlds". ucb1 loses 1,019 +- 15 and 6,384 +- 1,143, thompson_beta 171 +- 12 and 2,935 +- 523.
-glr_kl_ucb notices such long phases, and loses 451 +- 11 and 310 +- 24. Where all phases last 30 rounds it loses 789 +-
-78 in 20,000 rounds, and tsallis_inf 350 +- 15.
+glr_kl_ucb notices such long phases, and loses 451 +- 11 and 310 +- 24. Where all phases last 30 rounds it loses
+789 +- 78 in 20,000 rounds, and tsallis_inf 350 +- 15.
 
 References:
     Zimmert and Seldin, "Tsallis-INF: An Optimal Algorithm for Stochastic and Adversarial Bandits", Journal of Machine
@@ -25,7 +25,7 @@ HIGH, LOW = [1.0] + [1.0 - GAP] * (ARMS - 1), [GAP] + [0.0] * (ARMS - 1)
 EXPERIMENT = register_experiment(
     Experiment(
         name="best_of_both_worlds",
-        summary="Ordinary arms, and an adversary who leads UCB and Thompson sampling astray.",
+        summary="Best of both worlds: Tsallis-INF, EXP3, UCB and Thompson sampling on stochastic and adversarial arms.",
         environments=[
             environment("bernoulli", best=0.5 + GAP / 2, gap=GAP, n_arms=ARMS),
             environment("piecewise", means=[(HIGH, LOW)[i % 2] for i in range(len(STARTS))], starts=STARTS),

@@ -1,9 +1,9 @@
-"""Five pages for visitors who differ, and whose tastes change: does it pay to forget?
+"""Non-stationary contextual bandits: discounted against stationary agents, on five arms with logistic rewards.
 
-Between a few and nearly all visitors click, depending on who they are: four features of each decide. In the first
-world, tastes turn over twice; in the second they drift; in the third they stay. Nobody knows beforehand which it is. So
-each agent plays all three with one setting: the best of twelve, by the regret of 40 other replications in all three
-worlds. Only thompson_beta, which shows everybody the same page, is as it comes. Two minutes on two cores.
+Click rates range from a few to nearly all users, and depend on four features of each user. The parameter jumps twice in
+the first environment, drifts in the second, and is constant in the third. This is not known in advance, so each agent
+plays all three with the same hyperparameters: the best of twelve settings, by the regret of 40 other replications in
+all three. Only thompson_beta, which ignores the context, is not tuned. Two minutes on two cores.
 """
 
 from typing import Any
@@ -21,7 +21,7 @@ VISITORS: dict[str, Any] = {
 EXPERIMENT = register_experiment(
     Experiment(
         name="changing_tastes",
-        summary="Five pages for visitors who differ, and whose tastes change: does it pay to forget?",
+        summary="Non-stationary contextual bandits: discounted and stationary agents under jumps, drift and no change.",
         environments=[
             environment("changing_linear", **VISITORS, starts=[1, 2001, 4001]).named("tastes turn over twice"),
             environment("changing_linear", **VISITORS, drift=0.02).named("tastes drift"),

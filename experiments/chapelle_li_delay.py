@@ -1,4 +1,4 @@
-"""Thompson sampling against UCB with feedback in batches (Chapelle and Li 2011, Table 1).
+"""Delayed feedback: Thompson sampling against UCB with batched updates (Chapelle and Li 2011, Table 1).
 
 Ten articles with click rates from Beta(4, 4); before each round, one of them is replaced with probability 0.001.
 Agents get feedback every 1, 100 or 1000 rounds. Many minutes on two cores, seconds with --smoke. Regret in 10^6 rounds:
@@ -23,7 +23,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="chapelle_li_delay",
-        summary="Thompson sampling against UCB with feedback in batches (Chapelle and Li 2011, Table 1).",
+        summary="Delayed feedback in batches: Thompson sampling against UCB (Chapelle and Li 2011, Table 1).",
         environments=[
             environment("replaced_arms", n_arms=10, replaced=0.001, a=4.0, b=4.0, batch_every=every).named(
                 f"feedback every {every} rounds"

@@ -1,15 +1,14 @@
-"""Arms that drift a little in every round: does it pay to forget?
+"""Non-stationary bandits with drifting means: tuned discounted, sliding-window, restarting and stationary agents.
 
 Ten Bernoulli arms, whose means move by 0.01 per round. Settings were chosen by the mean regret of 100 other
 replications (seed 1, the same environment and horizon), but not with equal effort: from 12 candidates for kl_ucb, 27
 for d_ucb, ucb1 and exp3_s, 42 for glr_kl_ucb, sw_ucb and thompson_beta, and 57 for discounted_thompson. Half a minute
 on two cores.
 
-What came out (300 replications, 95 % intervals): d_ucb 493 +- 9, glr_kl_ucb 536 +- 9, sw_ucb 598 +- 11,
-discounted_thompson 722 +- 10, ucb1 755 +- 23, thompson_beta 1,298 +- 31, exp3_s 1,729 +- 15. So forgetting pays, if it
-is tuned. With the published formula for sudden changes (``changes=20``), sw_ucb loses 1,751 +- 12, more than twice as
-much as the ucb1 of the textbooks, 790 +- 18, which forgets nothing: it leaves an arm once that pays less than the
-others did on average.
+Results (300 replications, 95 % intervals): d_ucb 493 +- 9, glr_kl_ucb 536 +- 9, sw_ucb 598 +- 11, discounted_thompson
+722 +- 10, ucb1 755 +- 23, thompson_beta 1,298 +- 31, exp3_s 1,729 +- 15. So forgetting pays, if it is tuned. With the
+published formula for sudden changes (``changes=20``), sw_ucb loses 1,751 +- 12, more than twice as much as the ucb1 of
+the textbooks, 790 +- 18, which forgets nothing: it leaves an arm once that pays less than the others did on average.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -17,7 +16,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="drifting",
-        summary="Slowly drifting arms: what forgetting is worth once agents are tuned.",
+        summary="Non-stationary bandits with drifting means: tuned forgetting agents against stationary ones.",
         environments=[environment("drifting", n_arms=10, volatility=0.01)],
         agents=[
             agent("d_ucb", gamma=0.997, xi=0.01),

@@ -1,12 +1,12 @@
-"""My classifier is right in most cases. Which kind of input does it get wrong?
+"""Error discovery by active learning: finding the failure patterns of a digit classifier.
 
-People check 25 answers at a time, and agents choose which. The pool has 600 images of digits; the classifier has learnt
+Agents choose the predictions to check, in batches of 25. The pool has 600 images of digits; the classifier has learnt
 from others, among which some kinds of handwriting are missing. The reward is the number of errors found, and `patterns`
 that of the groups of similar errors of which 10 are found. With `--set failures.data=made`, other items fail in each
 replication.
 
-`ask_neighbours` looks next to known errors. `gp_ucb` is told that 10 % of the answers are wrong, and its `length` was
-chosen on pools of the other kind, `made`. `gp_cdpp` is the published method. Two minutes on two cores.
+`ask_neighbours` looks next to known errors. `gp_ucb` is told that 10 % of the predictions are wrong, and its `length`
+was chosen on pools of the other kind, `made`. `gp_cdpp` is the published method. Two minutes on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -14,7 +14,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="failures",
-        summary="Which kind of input does my classifier get wrong?",
+        summary="Error discovery by active learning: finding the failure patterns of a digit classifier.",
         environments=[environment("failures", data="digits", batch_every=25)],
         agents=[
             agent("ask_neighbours"),

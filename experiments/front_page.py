@@ -1,8 +1,8 @@
-"""Which three of 50 articles should the front page show?
+"""Learning to rank under the cascade model: a slate of three out of 50 articles.
 
-A visitor reads from the top, and clicks the first attractive article. Attractions are drawn anew in every replication,
-5 % on average. `cascade_ucb1` chooses lists; the others choose one arm at a time, and are asked three times.
-Two minutes on two cores.
+A user reads from the top, and clicks the first attractive article. Attractions are drawn anew in every replication, 5 %
+on average. `cascade_ucb1` chooses slates; the others choose one arm at a time, and are asked three times. Two minutes
+on two cores.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ __all__ = ["EXPERIMENT"]
 EXPERIMENT = register_experiment(
     Experiment(
         name="front_page",
-        summary="Which three of 50 articles should the front page show?",
+        summary="Learning to rank under the cascade model: a slate of three out of 50 articles.",
         agents=[
             agent("thompson_beta"),
             agent("kl_ucb"),

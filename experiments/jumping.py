@@ -1,10 +1,10 @@
-"""Arms that jump: which agent copes with sudden changes, on problems of three kinds?
+"""Non-stationary bandits with random change points, on three kinds of instance.
 
 All means are drawn anew every 2,000 rounds on average, at other times in every replication. Agents that take the number
 of changes are told the right one, 5. A minute on two cores.
 
-What came out (500 replications, 95 % intervals): discounted_thompson is best with three arms, 293 +- 6, and glr_kl_ucb
-with ten, 408 +- 18. With click rates below 10 % no agent for changing arms beats kl_ucb, 122 +- 4.
+Results (500 replications, 95 % intervals): discounted_thompson is best with three arms, 293 +- 6, and glr_kl_ucb with
+ten, 408 +- 18. With click rates below 10 % no non-stationary agent beats kl_ucb, 122 +- 4.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -12,7 +12,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="jumping",
-        summary="Sudden changes at random times: few arms, many arms, and low click rates.",
+        summary="Non-stationary bandits with random change points: few arms, many arms, and low click rates.",
         environments=[
             environment("jumping", n_arms=3),
             environment("jumping", n_arms=10),

@@ -1,9 +1,9 @@
-"""For which 72 of 2,500 settings do I run my simulation, to predict all the others?
+"""Active learning for regression: leverage score sampling of 72 out of 2,500 settings of a simulation.
 
-A polynomial of degree 7 (36 terms) predicts how far a spring swings, whose stiffness and pace can be set. The column
-`error` of the log is the sum of squared errors, as a share of that of the labels: 0.0029 with all of them. The last
-three agents are controls: sets with a large determinant, the same chances without spreading, and equal chances. Half a
-minute on two cores; `--horizon` is the number of labels.
+A polynomial of degree 7 (36 terms) predicts the largest displacement of a spring from its stiffness and driving
+frequency. The column `error` of the log is the sum of squared errors, as a share of that of the labels: 0.0029 with all
+of them. The last three agents are controls: sets with a large determinant, the same probabilities without spreading,
+and equal probabilities. Half a minute on two cores; `--horizon` is the number of labels.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -11,7 +11,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="labels",
-        summary="For which settings do I run my simulation, to predict all the others?",
+        summary="Active learning for regression: leverage score sampling against uniform sampling.",
         environments=[environment("labels")],
         agents=[
             agent("leverage_sampling", degree=7).named("spread by leverage"),

@@ -1,7 +1,7 @@
-"""What late rewards cost: five variants of a page, whose conversions are known at once, later, or once a day.
+"""Delayed feedback: five variants of a page, whose conversions arrive at once, after a delay, or in batches.
 
 Seven agents on the same arms with four kinds of feedback. A minute on two cores; seconds with --smoke. Every
-environment takes the parameters that make rewards late, so any experiment can be played like this:
+environment takes the parameters that delay rewards, so any experiment can be played like this:
 ``bandits run NAME --delay 1000``.
 """
 
@@ -20,7 +20,7 @@ FEEDBACK: dict[str, dict[str, Any]] = {
 EXPERIMENT = register_experiment(
     Experiment(
         name="late_feedback",
-        summary="What rewards that arrive late, or in batches, cost each agent.",
+        summary="Delayed feedback: the regret of seven agents under constant delays, random delays and batches.",
         environments=[environment("bernoulli", means=RATES, **late).named(name) for name, late in FEEDBACK.items()],
         agents=[
             agent("thompson_beta"),

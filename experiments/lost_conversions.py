@@ -1,6 +1,6 @@
-"""What lost conversions cost: five variants of a page, whose visitors convert late, and are forgotten after a while.
+"""Delayed and censored feedback: five variants of a page, whose conversions count only within a window.
 
-A conversion takes 1,000 visitors on average, and counts only if it comes within 300. So three quarters are lost, of all
+A conversion takes 1,000 rounds on average, and counts only if it comes within 300. So three quarters are lost, of all
 variants alike. `conversion_ucb` knows the mean delay and the window; the others know neither. Less than a minute on two
 cores. For other delays: ``bandits run lost_conversions --delay exponential:100 --window 100 --set
 conversion_ucb.mean_delay=100 --set conversion_ucb.window=100``.
@@ -13,7 +13,7 @@ RATES = [0.10, 0.08, 0.07, 0.06, 0.05]
 EXPERIMENT = register_experiment(
     Experiment(
         name="lost_conversions",
-        summary="What it costs each agent that conversions come late, and are lost after a while.",
+        summary="Delayed feedback with censoring: conversions count only if they arrive within a window.",
         environments=[environment("bernoulli", means=RATES, delay="exponential:1000", window=300)],
         agents=[
             agent("thompson_beta"),

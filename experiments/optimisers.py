@@ -1,8 +1,9 @@
-"""Which optimiser finds the lowest point of a function with 60 tries, one by one or ten at once?
+"""Black-box optimisation: five optimisers with 60 evaluations, sequential or in batches of ten.
 
-`simple_regret` in the log says how far the best point so far lies above the lowest. Branin's function has 2 coordinates
-and three equally deep valleys, Hartmann's 6 and several of different depths. Agents whose package is missing are left
-out, and so are those that cannot wait for values. Three minutes on two cores, nearly all of it for `tpe`.
+`simple_regret` in the log says how far the best point so far lies above the global minimum. Branin's function has 2
+coordinates and three equally deep valleys, Hartmann's 6 and several of different depths. Agents whose package is
+missing are left out, and so are those that cannot wait for values. Three minutes on two cores, nearly all of it for
+`tpe`.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
@@ -10,7 +11,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="optimisers",
-        summary="Which optimiser finds the lowest point of a function with 60 tries?",
+        summary="Black-box optimisation: TPE, CMA-ES, Nelder-Mead and others with 60 evaluations.",
         environments=[
             environment("black_box").named("Branin"),
             environment("black_box", batch_every=10).named("Branin, ten at once"),

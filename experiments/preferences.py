@@ -1,6 +1,6 @@
-"""Which of six answers do people like best, when they compare two at a time?
+"""Dueling bandits: finding the best of six answers from pairwise preferences.
 
-`dueling_elimination` stops when it is sure. The others go on, and show poor answers less and less often. The best
+`dueling_elimination` stops at a fixed confidence. The others go on, and show poor answers less and less often. The best
 answer has 50 Elo points more than the next one: it is preferred in 57 % of the comparisons. For answers of your own,
 add ``--set duels.ratings=[1200,1100,1080]``.
 
@@ -13,7 +13,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="preferences",
-        summary="Which of six answers do people like best, when they compare two at a time?",
+        summary="Dueling bandits: finding the best of six answers from pairwise preferences.",
         environments=[environment("duels", ratings=[1200, 1150, 1120, 1100, 1050, 1000])],
         agents=[
             agent("dueling_elimination"),

@@ -1,8 +1,8 @@
-"""The best of six answers wins narrowly against each other one, and another one is the most popular.
+"""Dueling bandits on six answers whose Condorcet winner is not the Borda winner.
 
 The best answer beats each other one in 55 % of the comparisons. The second one beats the rest in 90 %. So an agent that
-counts how often each answer wins, against whomever, takes the second one for the best at first. 15 seconds on two
-cores.
+counts how often each answer wins, against any opponent (its Borda score), takes the second one for the best at first.
+15 seconds on two cores.
 """
 
 from bandits import environment, register_experiment, run_as_script
@@ -20,7 +20,7 @@ UPSET = [
 EXPERIMENT = register_experiment(
     TRANSITIVE.replace(
         name="preferences_upset",
-        summary="The best answer wins narrowly against each other one, and another one is the most popular.",
+        summary="Dueling bandits on six answers whose Condorcet winner is not the Borda winner.",
         environments=[environment("duels", wins=UPSET).named("an upset")],
     )
 )

@@ -1,8 +1,8 @@
-"""Which language model should answer which request?
+"""Language model routing as a contextual bandit: choose a model for each request, by accuracy and cost.
 
 2,400 requests were put to three language models and a calculator (`benchmarks/language_models.py`). A right answer
 brings 1 point. It costs 0.10 to ask the largest model, 0.02 to ask a smaller one, and nothing to use the calculator.
-Agents see eight numbers made from the words of a request, and choose whom to ask.
+Agents see eight numbers made from the words of a request, and choose a model.
 
 Agents play twice: with their usual parameters, and with the best of six settings. These were tried on other
 replications (seed 5, with the same table): alpha and scale from 0.02 to 1, epsilon from 0 to 0.2, gamma from 30 to
@@ -15,7 +15,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="routing",
-        summary="Which language model should answer which request?",
+        summary="Language model routing as a contextual bandit: choose a model for each request.",
         environments=[environment("scored", costs=[0.0, 0.02, 0.02, 0.1])],
         agents=[
             agent("linucb_disjoint"),

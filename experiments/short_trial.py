@@ -1,10 +1,10 @@
-"""Two treatments and 148 patients: how close do agents come to the best possible play?
+"""Bayesian regret in a short clinical trial: two arms and 148 patients, against the Bayes-optimal policy.
 
-Success rates are uniform on (0, 1). The best possible play is known by dynamic programming
-(`bayes_optimal`): it loses 2.016 patients on average, and no agent can lose less. So this experiment also checks the
-simulation against a number that is exact. The size of 148 is that of a trial in Villar, Bowden and Wason (2015).
+Success rates are uniform on (0, 1). The Bayes-optimal policy is known by dynamic programming (`bayes_optimal`): it
+loses 2.016 patients on average, and no agent can lose less. So this experiment also checks the simulation against a
+number that is exact. The size of 148 is that of a trial in Villar, Bowden and Wason (2015).
 
-What came out (20,000 replications, no setting was tuned; 95 % intervals are +- 0.05 or less for the first seven):
+Results (20,000 replications, no setting was tuned; 95 % intervals are +- 0.05 or less for the first seven):
 bayes_optimal 2.00, gittins 2.06, ids 2.24, bayes_ucb 2.44, kl_ucb 2.96, imed 3.17, thompson_beta 3.20, ucb1 7.16,
 epsilon_greedy 5.5, and 24.7 for a coin. Agents that have a prior have the right one. Half a minute on two cores.
 """
@@ -14,7 +14,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="short_trial",
-        summary="Two treatments and 148 patients: how close do agents come to the best possible play?",
+        summary="Bayesian regret in a clinical trial of 148 patients: Gittins, IDS and others against the optimum.",
         environments=[environment("bernoulli", prior="uniform", n_arms=2)],
         agents=[
             agent("bayes_optimal"),

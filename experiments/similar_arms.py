@@ -1,4 +1,4 @@
-"""24 hours at which a newsletter can go out: what does it bring to know that neighbours are similar?
+"""Gaussian process bandits on correlated arms: 24 hours at which a newsletter can be sent.
 
 Between 5 and 15 % of the readers click, depending on the hour. In the first problem, hours that are close have similar
 rates, as the agents expect. In the second they do not: the control, where these agents are wrong.
@@ -13,7 +13,7 @@ from bandits import Experiment, agent, environment, register_experiment, run_as_
 EXPERIMENT = register_experiment(
     Experiment(
         name="similar_arms",
-        summary="24 hours for a newsletter: what does it bring to know that neighbours are similar?",
+        summary="Gaussian process bandits: GP-UCB and GP Thompson sampling on correlated and independent arms.",
         environments=[
             environment("bernoulli", prior="smooth:0.05,0.15,0.2", n_arms=24).named("close hours are similar"),
             environment("bernoulli", prior="uniform:0.05,0.15", n_arms=24).named("they are not"),
