@@ -1,3 +1,3 @@
-"""The everyday name of `bandits.simulation.scalar`, for agents written for one replication."""
+"""Short import path of `bandits.simulation.scalar`: agents written as scalar functions for one replication."""
 
 from .simulation.scalar import *  # noqa: F403 - that file says what is public

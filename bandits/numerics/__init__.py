@@ -1,1 +1,1 @@
-"""Compiled arithmetic, arrays and random streams: what everything else computes with."""
+"""Numerical foundations: compiled kernels, aligned arrays and counter-based random streams."""

@@ -1,4 +1,4 @@
-"""Arrays that begin at a cache line, for the state that kernels stream through in every round.
+"""Cache-line-aligned arrays, for the state that kernels stream through in every round.
 
 NumPy aligns to 16 bytes. A vector register holds 64, so in an array that begins elsewhere every load and store touches
 two cache lines: that costs UCB1 a tenth of its time. Rows stay aligned where the batch is a multiple of 8.

@@ -1,4 +1,4 @@
-"""Binomial counts, and the chance that an arm is the best one: whole batches of visitors in one step.
+"""Binomial sampling, and the probability that an arm is best, to simulate a whole batch of visitors in one step.
 
 If an agent learns once a day, then the conversions of a day are one binomial number for each arm. A uniform number
 becomes a binomial one by inversion [1]: subtract probabilities from it, starting at the most probable count.

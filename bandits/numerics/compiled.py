@@ -1,4 +1,4 @@
-"""Functions that numba compiles when they are first called.
+"""Lazy compilation: functions that numba compiles when they are first called.
 
 Importing numba takes longer than all the rest of the package. Commands that play nothing do not wait for it.
 """
@@ -15,7 +15,7 @@ __all__ = ["Compiled"]
 
 
 class Compiled(partial[Any]):
-    """A function, and what numba makes of it once somebody calls it or compiles a function that calls it.
+    """A function that numba compiles on its first call, or when a function that calls it is compiled.
 
     It is a `partial`, which calls what it holds without a Python frame: at first `_first_call`, then the machine code.
 

@@ -1,4 +1,4 @@
-"""Arms in a row, or in space, whose neighbours have similar means: a Gaussian process as the prior.
+"""Gaussian process prior over arms on a line or in space, with a Matern 5/2 kernel.
 
 The correlation of two arms at distance d is Matern's of order 5/2, as Rasmussen and Williams, "Gaussian Processes for
 Machine Learning" (2006), equation (4.17) has it:
@@ -35,7 +35,7 @@ def root_of_correlations(positions: FloatArray, length: float) -> FloatArray:
     """
     if not 1e-6 <= length < np.inf:
         raise ValueError(
-            f"length must be at least 0.000001 and finite, got {length:g}: it says how far similarity reaches"
+            f"length must be at least 0.000001 and finite, got {length:g}: it is the length scale of the kernel"
         )
     root = np.zeros((len(positions), len(positions)))
     _factorise(np.ascontiguousarray(positions / length), root)

@@ -1,4 +1,4 @@
-"""Machine code kept on disk, under a key of everything that it was made from.
+"""Disk cache of compiled kernels, keyed by all the code and constants that they depend on.
 
 numba's own cache looks at the file of a kernel only: after an edit of a function that the kernel calls from another
 file, old machine code would run for new source. A folder named by a digest of the package would mend that for our

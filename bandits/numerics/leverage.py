@@ -1,8 +1,8 @@
-"""Which items to ask for labels, so that a linear model of the labels predicts all the others.
+"""Leverage score sampling for active linear regression, with pivotal sampling to spread the labels.
 
-Each item gets a chance in proportion to its *leverage*: how far the model would follow its label alone. Drawn one by
-one with these chances, some regions get too many items and others none. Pivotal sampling spreads them: items play duels
-along a tree that halves the pool again and again, and the winner of two gets the chances of both, up to 1.
+Each item gets an inclusion probability proportional to its *leverage*: how far the model would follow its label alone.
+With independent draws, some regions get too many items and others none. Pivotal sampling spreads them: items compete in
+pairs along a tree that halves the pool recursively, and the winner gets the probabilities of both, up to 1.
 
 References:
     Shimizu, Cheng, Musco and Weare, "Improved Active Learning via Dependent Leverage Score Sampling", ICLR 2024, and

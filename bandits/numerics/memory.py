@@ -1,4 +1,4 @@
-"""How much memory there is. Linux promises more, and kills the process that takes it at its word."""
+"""Memory available to this process. Linux overcommits memory, and kills a process that uses too much."""
 
 from __future__ import annotations
 

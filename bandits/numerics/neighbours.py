@@ -1,4 +1,4 @@
-"""Which points lie next to each other, such as texts or images by their embeddings."""
+"""Nearest neighbours of points, such as the embeddings of texts or images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Random numbers as a pure function of their coordinates: Philox4x32-10 and the transforms built on it.
+"""Counter-based random numbers: Philox4x32-10 and the transforms built on it.
 
 One call of the generator, a *block*, turns a 64-bit seed and a 128-bit counter into two 64-bit words. The counter is
 
@@ -66,7 +66,7 @@ Word = Any  # in compiled code: a 64-bit word, a lane or slot number, or a float
 
 
 class Key(NamedTuple):
-    """What a kernel needs to draw from one stream: lane b of the batch is replication ``first + b``."""
+    """The key of one random stream, for kernels: lane b of the batch is replication ``first + b``."""
 
     seed: np.uint64
     first: np.uint64

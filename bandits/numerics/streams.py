@@ -5,7 +5,7 @@
     streams.agent.normals(t, 5)     # five numbers per replication: shape (5, B)
 
 Every number is a pure function of (seed, replication, t, stream, slot, attempt): see `bandits.numerics.philox`. So
-results do not depend on the batch, on the order of calls, or on who else draws. ``normal(t)`` is a series, one number
+results do not depend on the batch, on the order of calls, or on other consumers. ``normal(t)`` is a series, one number
 per round, and ``normals(t, n)`` a table with n slots per round; the two are independent, and so are different
 distributions at the same t.
 """
@@ -300,19 +300,32 @@ class _Withheld:
         self._name = name
 
     def __getattr__(self, attribute: str) -> Any:
-        raise AttributeError(f"streams.{vars(self).get('_name')} is the environment's: agents draw from streams.agent")
+        raise AttributeError(f"streams.{vars(self).get('_name')} is the environment's: agents must use streams.agent")
 
 
 class Streams:
-    """The streams of replications ``first .. first + size - 1`` under one seed.
+    """Named, counter-based random streams for the replications ``first .. first + size - 1`` under one seed.
 
     An environment draws from ``instance``, ``context``, ``reward`` and ``network``; an agent from ``agent`` and
-    ``ties``.
+    ``ties``; the engine draws delays from ``delay``. Each is a `Stream`, with methods such as ``uniform(t)`` and
+    ``normals(t, n)``, whose results have the replication as their last axis.
+
+    A draw is a function of the seed, replication, round, stream and slot. So results do not depend on the batch size,
+    and all agents face the same environment noise (common random numbers).
 
     Args:
         seed: Experiment seed, 0 <= seed < 2^64.
         size: Number of replications B in the batch.
         first: Number of the first replication.
+
+    Example:
+        >>> from bandits import Streams
+        >>> streams = Streams(seed=7, size=4)
+        >>> streams.agent.normals(1, 5).shape  # round 1: five numbers for each replication
+        (5, 4)
+        >>> alone = Streams(seed=7, size=1, first=3)  # replication 3, in another batch
+        >>> bool(alone.reward.uniform(1)[0] == streams.reward.uniform(1)[3])
+        True
     """
 
     instance: Stream

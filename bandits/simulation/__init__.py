@@ -1,1 +1,1 @@
-"""One cell played: the loop, the job that runs it, experiments as data, and the ways to write an agent."""
+"""The simulation engine: the batched loop, experiment declarations, delayed feedback and agent wrappers."""

@@ -1,4 +1,4 @@
-"""A log that does not grow with the replications: each of its rows stands for a block of them.
+"""Summary logs of bounded size: each row summarises a block of replications.
 
 Blocks have a fixed size and are counted from replication 0, and their replications are added up in order. So a run can
 be split between any two blocks, and played in batches of any size, without changing a bit.
@@ -40,7 +40,7 @@ def sorted_of(size: int, rows: int) -> int:
 
 
 class Blocks:
-    """Adds up the logs of batches that follow each other.
+    """Accumulates the logs of consecutive batches into blocks of replications.
 
     Args:
         size: Replications of a block.

@@ -1,4 +1,4 @@
-"""What cells.parquet says of simulated cells."""
+"""The rows of cells.parquet for a simulation: parameters, sizes and lower bounds of each cell."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Many rounds in one call, where agent and environment both have their round as kernels.
+"""Compiled simulation loop: many rounds in one call, if both agent and environment provide kernels.
 
 A round costs Python five microseconds, however few replications play it. Here the four calls of a round are compiled
 into one loop. It calls the same kernels in the same order, so the bits are the same.

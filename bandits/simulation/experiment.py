@@ -1,4 +1,4 @@
-"""Experiments as data: what to play, how long, how often, and with which seed.
+"""Experiment declarations: agents, environments, horizon, replications and seed, as plain data.
 
     Experiment(
         name="my_study",
@@ -43,7 +43,10 @@ MAX_CHECKPOINTS = 1_000_000
 
 @dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """A declared experiment: every agent plays every environment that it can play.
+    """Declare an experiment: every agent plays every environment that it supports.
+
+    All agents face the same random draws of an environment (common random numbers). The declaration is immutable, and
+    its methods return copies. Run it with `bandits.runs.start`, or register it for ``bandits run``.
 
     Attributes:
         name: Name of the experiment, in snake case. The run folder is named after it.
@@ -54,13 +57,25 @@ class Experiment:
         seed: Seed of all randomness; replication r uses (seed, r).
         checkpoints: Number of rounds to record (log-spaced, always with T), or a list of rounds.
         every: Record every N-th round instead.
-        extras: Optional log columns: "pulls", or "learners" for one row per learner of a population.
+        extras: Optional log columns: "pulls", or "learners" for one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
         block: Replications that each row of the log stands for, with their mean, standard deviation and a quantile.
             `summarised` chooses a number that keeps the log small. By default, the log has each replication.
         tied: Parameters that change together: the rows of values of each joint sweep. Use `sweep` to set this.
         smoke: Fields to replace in the small version, such as ``dict(horizon=500, replications=8)``.
         summary: One line that says what the experiment shows.
+
+    Example:
+        >>> from bandits import Experiment, agent, environment
+        >>> study = Experiment(
+        ...     name="my_study",
+        ...     environments=[environment("bernoulli", means=[0.9, 0.8, 0.5])],
+        ...     agents=[agent("ucb1"), agent("thompson_beta")],
+        ...     horizon=10_000,
+        ...     replications=1000,
+        ... )
+        >>> [spec.label for spec in study.sweep("ucb1.c", [0.5, 2.0]).agents]
+        ['ucb1(c=0.5)', 'ucb1(c=2)', 'thompson_beta']
     """
 
     name: str
@@ -101,8 +116,8 @@ class Experiment:
         if over := self.replications % self.block:
             less = self.replications - over
             raise BadParameter(
-                f"a row of the log stands for {self.block:,} replications: play {f'{less:,} or ' if less else ''}"
-                f"{less + self.block:,} of them, not {self.replications:,}"
+                f"replications must be a multiple of the log's block size {self.block:,}, got {self.replications:,}: "
+                f"use {f'{less:,} or ' if less else ''}{less + self.block:,}"
             )
 
     def replace(self, **changes: Any) -> Experiment:
@@ -236,7 +251,7 @@ class Experiment:
                     raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
                 cells[cell.key] = cell
         if not cells and not lenient:
-            why = left_out[0] if left_out else "no agent and environment have values that change together"
+            why = left_out[0] if left_out else "no agent and environment match a row of the joint sweep"
             raise UnsupportedProblem(f"no agent of '{self.name}' can play: {why}")
         return list(cells.values()), left_out
 
@@ -245,13 +260,13 @@ class Experiment:
         for spec in self.environments:
             n = spec.parameters.get("n_arms")
             if isinstance(n, int) and n > MAX_ARMS:
-                raise BadParameter(f"{spec.label} has {n:,} arms, and an environment can have {MAX_ARMS:,}: take fewer")
+                raise BadParameter(f"{spec.label} has {n:,} arms, but the limit is {MAX_ARMS:,}: use fewer")
         if len(self.environments) * len(self.agents) > MAX_CELLS:
             cells = sum(in_step(self.tied, *pair) for pair in product(self.environments, self.agents))
             if cells > MAX_CELLS:
                 raise BadParameter(
-                    f"'{self.name}' has {cells:,} pairs of an agent and an environment, and a run can have "
-                    f"{MAX_CELLS:,}: try fewer values, or some of them in each of several runs, which 'bandits show' "
+                    f"'{self.name}' has {cells:,} pairs of an agent and an environment, but the limit is "
+                    f"{MAX_CELLS:,}: sweep fewer values, or split them over several runs, which 'bandits show' "
                     "reads together"
                 )
 

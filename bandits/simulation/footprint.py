@@ -1,4 +1,4 @@
-"""Whether a cell fits into the memory: if not, it is refused before the run, and no worker is killed in it."""
+"""Memory check: reject a cell that does not fit before the run starts, so that no worker is killed during it."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ def check_memory(label: str, environment: Environment, agent: Agent, workers: in
     if problem.n_arms * (problem.n_learners or 1) * (problem.context.n_features if problem.context else 1) < _FEW:
         return
     needed, there = _bytes_of((environment, agent)), memory()
-    needs, remedy = f"{label} needs {file_size(needed)} of memory", "take fewer arms, features or learners"
+    needs, remedy = f"{label} needs {file_size(needed)} of memory", "use fewer arms, features or learners"
     if needed > there:
-        raise BadParameter(f"{needs}, and here are {file_size(there)}: {remedy}")
+        raise BadParameter(f"{needs}, but this machine has {file_size(there)}: {remedy}")
     if workers > (fit := max(1.0, _SHARE * there / max(needed, 1))):
         raise BadParameter(
-            f"{needs} in each of {workers} workers, and here are {file_size(there)}: use --workers "
+            f"{needs} in each of {workers} workers, but this machine has {file_size(there)}: use --workers "
             f"{int(fit)}, or {remedy}"
         )
 

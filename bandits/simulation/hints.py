@@ -1,4 +1,4 @@
-"""Values of parameters, checked against the annotations of a constructor."""
+"""Check and convert parameter values against the type hints of a constructor."""
 
 from __future__ import annotations
 

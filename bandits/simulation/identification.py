@@ -1,4 +1,4 @@
-"""Agents that give an answer, the best arm as they see it, and stop: when they did, and what is logged until then."""
+"""Best-arm identification: track the recommended arm and the stopping time of each replication."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing
 
 
 class Answers:
-    """What the replications of a batch have answered.
+    """The recommendations (``answer()``) and stopping times of the replications of a batch.
 
     Args:
         agent: An agent with a method ``answer``.

@@ -1,7 +1,7 @@
-"""An agent meets an environment: whether it can play, what it gets to know, and what stands between the two.
+"""Pair an agent with an environment: check compatibility, build the agent's `Problem`, and add wrappers.
 
-The loop knows one kind of agent. Lists (`SlateAgent`), late rewards (`DelayedAgent`) and shuffled arms (`Shuffled`) are
-each an agent around another one, in this order from the inside, so that any of them works with any other.
+The loop knows one kind of agent. Slates (`SlateAgent`), delayed feedback (`DelayedAgent`) and shuffled arms
+(`Shuffled`) are wrappers around it, innermost first, so they can be combined freely.
 """
 
 from __future__ import annotations
@@ -39,22 +39,26 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
     can, traits = lookup("agent", agent.name).abilities, Traits.of(environment)
     if (most := traits.most_rounds) is not None and horizon > most:
         raise BadParameter(
-            f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: play fewer"
+            f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
         )
     problem = dataclasses.replace(problem_for(agent, environment.problem, horizon), **_secrets(can, environment))
     if shuffle_arms and can.knows_neighbours:
         raise UnsupportedProblem(
-            f"agent {agent.label}: expects neighbouring arms to be similar, and these are shuffled"
+            f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
         )
     player = build_for(agent, problem, streams)
     streams.agent.earliest = streams.ties.earliest = 1
     if traits.regret_unknown and method(player, "answer"):
-        raise UnsupportedProblem(f"agent {agent.label}: looks for the best arm, and nobody knows it here")
+        raise UnsupportedProblem(
+            f"agent {agent.label}: does best-arm identification, but the best arm of this environment is unknown"
+        )
     if watch := method(environment, "watch"):
         watch(player)
     renewed = method(environment, "renewed")
     if shuffle_arms and renewed:
-        raise BadParameter(f"the arms of {spec.label} cannot be shuffled: new ones replace them")
+        raise BadParameter(
+            f"the arms of {spec.label} cannot be shuffled: they are replaced during the run (mortal arms)"
+        )
     if can.learns_from and (spec.arrivals or method(player, "played") or renewed):
         _check_late(agent, spec, player, problem, horizon)
         player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
@@ -73,8 +77,8 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     player = agent.build(places.problem, streams.for_agent())
     if method(player, "played"):
         raise UnsupportedProblem(
-            f"agent {agent.label}: waits for a reward of every play, and a place that nobody looks at brings none: "
-            "play cucb or ucb1"
+            f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "
+            "use cucb or ucb1"
         )
     return places.fill(player)
 
@@ -106,13 +110,13 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
         able = ["ucb1", "thompson_beta"] if problem.feedback == "reward" else able  # and nearly all others
         others = f"{', '.join(able)}, or " if able else ""
         return (
-            f"learns from {' and '.join(learns_from)}, and the feedback here is a {problem.feedback}: play {others}an "
-            f"agent that declares learns_from = ('{problem.feedback}',)"
+            f"learns from {' and '.join(learns_from)}, but the feedback here is a {problem.feedback}: "
+            f"use {others}an agent that declares learns_from = ('{problem.feedback}',)"
         )
     if learns_from and problem.unseen_rewards.size and "observations" not in learns_from:
         return (
-            f"learns from rewards, and playing arm {problem.unseen_rewards[0]} does not show its own: play an agent "
-            f"that learns from observations, such as pooled_ucb"
+            f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: "
+            "use an agent that learns from side observations, such as pooled_ucb"
         )
     return None
 
@@ -121,43 +125,47 @@ def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
     """None if the agent chooses what the problem asks for."""
     fills_list, n = problem.n_places is not None and not can.plays_lists, problem.n_learners
     if problem.absent is not None and not can.leaves_out_arms:
-        return "cannot leave out arms that are not there: play ucb1 or linucb"
+        return "does not support sleeping (absent) arms: use ucb1 or linucb"
     if fills_list and not can.leaves_out_arms:
-        return "plays one arm, and cannot name a second: play cucb or ucb1"
+        return "chooses a single arm and cannot fill a slate: use cucb or ucb1"
     if fills_list and problem.lists is not None:
-        return "plays one arm, and only some lists are allowed: play cucb"
+        return "chooses a single arm, but only certain slates are allowed: use cucb"
     if problem.box is None and can.chooses_points:
-        return "looks for a point, and here are arms: play ucb1"
+        return "needs a continuous search space, but the environment has discrete arms: use ucb1"
     if problem.box is not None and not can.chooses_points:
-        return "plays arms, and here are points: play cma"
+        return "needs discrete arms, but the environment has a continuous search space: use cma"
     if n is None and can.plays_population:
-        return "plays a population of learners, and here one learner plays alone: play it on collaborative"
+        return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
     if n is not None and not can.plays_population:
-        return f"plays one learner, and here are {n}: play an agent for populations, such as isolated_ucb"
+        return f"controls one learner, but the environment has {n}: use a multi-agent algorithm, such as isolated_ucb"
     return None
 
 
 def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon: int) -> None:
     """Refuse late rewards where they make no sense, or where none would ever count."""
     if problem.n_learners is not None and not spec.arrivals and method(player, "played"):
-        raise BadParameter(f"agent {agent.label} has a method played, which a population cannot have: use update")
+        raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
     if problem.n_learners is not None:
-        raise BadParameter(f"rewards of {spec.label} cannot be late: learners gossip as they learn")
+        raise BadParameter(f"rewards of {spec.label} cannot be delayed: multi-agent environments do not support it")
     if problem.episode is not None and spec.arrivals:
-        raise BadParameter(f"rewards of {spec.label} cannot be late: agents see the next state at once")
+        raise BadParameter(
+            f"rewards of {spec.label} cannot be delayed: in episodic RL, agents see the next state at once"
+        )
     if problem.budgets is not None and spec.arrivals:
-        raise BadParameter(f"rewards of {spec.label} cannot be late: agents see at once what is spent")
+        raise BadParameter(f"rewards of {spec.label} cannot be delayed: with knapsacks, agents see their costs at once")
     if Abilities.of(player).needs_each_value:
         raise UnsupportedProblem(
-            f"agent {agent.label}: needs the value of each point before it chooses the next one, and values are late: "
-            "play cma or tpe"
+            f"agent {agent.label}: needs the value of each point before it chooses the next one, but feedback is "
+            "delayed: use cma or tpe"
         )
     arrivals = spec.arrivals or Arrivals()
     low = -1.0 if problem.noise_sd is not None else (problem.reward_range or (0.0,))[0]
     if arrivals.window is not None and low < 0:
-        raise UnsupportedProblem("a window is for conversions, and rewards can be negative here")
+        raise UnsupportedProblem(
+            "a conversion window needs non-negative rewards, but these can be negative: leave out window"
+        )
     if arrivals.window is not None and arrivals.shortest >= arrivals.window + 1:
-        times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}"
+        times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}. Use a longer window"
         raise BadParameter(f"no conversion on {spec.label} counts: {times}")
     none_arrives = f"no reward of {spec.label} arrives within {horizon} rounds, the horizon"
     if arrivals.soonest >= horizon:

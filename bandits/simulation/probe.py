@@ -1,4 +1,4 @@
-"""A short look at agents and environments from outside the package, before they play for long.
+"""Pre-run check of user-defined agents and environments for shared state, unseeded randomness and leaks.
 
 Some replications are played for a while, then a few of them in pairs, where the agent gets copies of what the
 environment gives. What a pair sees and does must be the same. Where it is not, replications share state, or randomness
@@ -131,7 +131,7 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
     rounds = together[pairs[0]][-1].t
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
     if (regrets <= 0).all() and (regrets < -1e-9).any():
-        raise PlayError("the environment's regret is negative: it is the best arm's mean minus that of the arm played")
+        raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
     for first in pairs:
         note = _difference(together, _Witness(first, 2, [first], apart=True).watch(play, rounds))
         if note is None:
@@ -164,8 +164,8 @@ def _explanation(cause: str, who: str) -> str:
     does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
     if cause == "random":
         return (
-            f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (a "
-            f"foreign policy: from its seed), and keep state in self"
+            f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (an "
+            f"external agent: from its seed), and keep state in self"
         )
     if cause == "shared":
         return (
@@ -173,6 +173,6 @@ def _explanation(cause: str, who: str) -> str:
             f"where lane = np.arange(streams.size), draw from streams.{stream}, and sum with np.einsum, not with @"
         )
     return (
-        "given copies, and another regret, the agent chooses differently. Copy what you keep of the environment's "
-        "arrays, do not change them, and learn from feedback.reward"
+        "the agent chooses differently when it gets copies of the environment's arrays and a false regret. Copy the "
+        "arrays that you keep, do not change them, and learn from feedback.reward"
     )

@@ -1,4 +1,4 @@
-"""Write an agent as three scalar functions for ONE replication; the engine compiles and composes them.
+"""Scalar agents: write three functions for one replication, which the engine compiles and runs over a batch.
 
     @register_agent("my_ucb")
     class MyUCB(ScalarAgent):
@@ -48,7 +48,7 @@ __all__ = ["ScalarAgent", "beta", "integer", "normal", "uniform"]
 
 
 class Draw(NamedTuple):
-    """Where a scalar agent's random numbers come from: one lane of the agent stream, at one round."""
+    """Source of a scalar agent's random numbers: one lane of the agent stream, at one round."""
 
     key: Key
     lane: int
@@ -87,12 +87,41 @@ def _parameter_type(names: tuple[str, ...]) -> Any:
 
 
 class ScalarAgent:
-    """Base of agents written for one replication; see the module's text for the three functions.
+    """Base class of agents written as three scalar functions for one replication, compiled with numba.
+
+    A subclass defines the static methods ``init(state, p)``, ``act(state, t, p, draw)``, which returns an arm, and
+    ``update(state, t, arm, reward, p)``. ``state`` is a float64 array of shape (rows, K) that starts as zeros, and
+    rounds ``t`` count from 1. ``p`` has ``n_arms``, ``horizon`` (0 if unknown) and the parameters. For random numbers,
+    pass ``draw`` to ``uniform``, ``normal``, ``integer`` or ``beta`` of `bandits.scalar`.
 
     Args:
-        problem: What the agent may know.
+        problem: The `Problem`: all that the agent may know about the environment.
         streams: Random streams of the batch.
         **parameters: Numbers (or arrays) that the three functions find in ``p``.
+
+    Attributes:
+        rows: Number of values stored per arm. Set it on the subclass; the default is 1.
+
+    Example:
+        >>> from bandits import ScalarAgent, agent, environment, register_agent, simulate
+        >>> @register_agent("win_stay_lose_shift")
+        ... class WinStayLoseShift(ScalarAgent):
+        ...     @staticmethod
+        ...     def init(state, p):
+        ...         state[0, 0] = 0.0  # the current arm
+        ...
+        ...     @staticmethod
+        ...     def act(state, t, p, draw):
+        ...         return int(state[0, 0])
+        ...
+        ...     @staticmethod
+        ...     def update(state, t, arm, reward, p):
+        ...         if reward == 0.0:
+        ...             state[0, 0] = (arm + 1) % p.n_arms
+        >>> arms = environment("bernoulli", means=[0.0, 1.0])
+        >>> log = simulate(arms, agent("win_stay_lose_shift"), horizon=100, replications=2)
+        >>> log.to_pandas(at=100)["regret"].tolist()
+        [1.0, 1.0]
     """
 
     rows: ClassVar[int] = 1

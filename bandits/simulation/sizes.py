@@ -1,4 +1,4 @@
-"""What an experiment declares, checked and brought into its plain form: sizes, recorded rounds and lists of names."""
+"""Validate and normalise the fields of an experiment: sizes, checkpoints, and lists of agents and environments."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
 def common(name: str, replications: Any, seed: Any) -> dict[str, Any]:
     """The fields that experiments of both kinds have."""
     if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", name):
-        raise BadParameter(f"an experiment's name is made of letters, digits, _ . and -, got {name!r}")
+        raise BadParameter(f"an experiment's name must consist of letters, digits, _ . and -, got {name!r}")
     return {
         "replications": whole("replications", replications, 1, MAX_REPLICATIONS),
         "seed": whole("seed", seed, 0, 2**64 - 1),

@@ -1,4 +1,4 @@
-"""Declare agents, environments and trials: a registered name with its parameters.
+"""Specifications of agents, environments and trials: a registered name with its parameters.
 
     agent("ucb1", c=2.0)
     environment("bernoulli", means=[0.9, 0.8]).named("easy")
@@ -58,7 +58,7 @@ class Spec:
     defaults: Mapping[str, Any] | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
-        """Replace files and foreign objects by their contents, now, whatever becomes of them.
+        """Replace files and third-party objects by their contents, now, whatever becomes of them.
 
         What fails is reported once the parameters are needed: a worker, or ``resume``, loads an experiment's file
         without the files that it names, and has its parameters from elsewhere.
@@ -109,7 +109,7 @@ class Spec:
 
     @property
     def gives_answers(self) -> bool:
-        """Whether it is an agent that stops when it knows the best arm."""
+        """Whether it is a best-arm identification agent, which stops and recommends an arm."""
         return method(lookup(self.kind, self.name).target, "answer") is not None
 
     @property
@@ -136,7 +136,7 @@ class Spec:
             BadParameter: The title is empty, or longer than one line.
         """
         if not isinstance(title, str) or not title.strip() or not title.isprintable():
-            raise BadParameter(f"a title is one line of text, got {title!r}")
+            raise BadParameter(f"a title must be one line of text, got {title!r}")
         return dataclasses.replace(self, title=title.strip(), changed={})
 
     def with_parameters(self, **changes: Any) -> Spec:
@@ -146,7 +146,7 @@ class Spec:
         return Spec(self.kind, self.name, {**self.given, **changes}, title, changed, self.defaults)
 
     def late(self, **arrivals: Any) -> Spec:
-        """Return a copy whose rewards arrive as these parameters of `Arrivals` say.
+        """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
 
         Raises:
             BadParameter: One of them is a parameter of the environment itself, and means something else.
@@ -155,8 +155,8 @@ class Spec:
         for name in arrivals:
             if name in own:
                 raise BadParameter(
-                    f"rewards of {self.label} cannot be late: there, {name} means something else. To change it, use "
-                    f"--set {self.name}.{name}={arrivals[name]}"
+                    f"rewards of {self.label} cannot be delayed: it has its own parameter '{name}'. To change that, "
+                    f"use --set {self.name}.{name}={arrivals[name]}"
                 )
         return self.with_parameters(**arrivals)
 
@@ -182,7 +182,7 @@ class Spec:
             raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
         except MemoryError as error:
             raise BadParameter(
-                f"{self.kind} {self.label} needs more memory than there is here: take fewer arms, features or learners"
+                f"{self.kind} {self.label} needs more memory than is available: use fewer arms, features or learners"
             ) from error
         except (Exception, SystemExit) as error:
             if self.kind == "agent":
@@ -238,12 +238,45 @@ def _constructor(kind: str, target: Any, arguments: Sequence[Any], parameters: M
 
 
 def agent(name: str, **parameters: Any) -> Spec:
-    """Declare an agent: ``agent("ucb1", c=2.0)``."""
+    """Specify an agent by its registered name and parameters.
+
+    Args:
+        name: Registered name; ``bandits list agents`` shows all.
+        **parameters: Keyword arguments of the agent's constructor; ``bandits list agents NAME`` shows them.
+
+    Returns:
+        A `Spec`, for `simulate`, `Experiment` or `Policy`. It holds no state: the engine builds an agent for each
+        batch. The name and the parameters are checked when the specification is first used.
+
+    Example:
+        >>> from bandits import agent
+        >>> agent("ucb1", c=0.5).label
+        'ucb1(c=0.5)'
+        >>> agent("ucb1", c=0.5).named("UCB").label
+        'UCB'
+    """
     return Spec("agent", name, parameters)
 
 
 def environment(name: str, **parameters: Any) -> Spec:
-    """Declare an environment: ``environment("bernoulli", means=[0.9, 0.8])``."""
+    """Specify an environment by its registered name and parameters.
+
+    Args:
+        name: Registered name; ``bandits list environments`` shows all.
+        **parameters: Keyword arguments of the environment's constructor; ``bandits list environments NAME`` shows
+            them. For delayed, batched or missing feedback, add ``delay``, ``batch_every``, ``missing`` or ``window``.
+
+    Returns:
+        A `Spec`, for `simulate` or `Experiment`. It holds no state: the engine builds an environment for each batch.
+        The name and the parameters are checked when the specification is first used.
+
+    Example:
+        >>> from bandits import environment
+        >>> environment("bernoulli", means=[0.9, 0.8]).label
+        'bernoulli(means=[0.9, 0.8])'
+        >>> environment("bernoulli", means=[0.9, 0.8], delay=100).parameters["delay"]
+        100.0
+    """
     return Spec("environment", name, parameters)
 
 
@@ -300,7 +333,7 @@ def _resolve(spec: Spec) -> dict[str, Any]:
         json.dumps(written(resolved))
     except (TypeError, ValueError) as error:
         raise BadParameter(
-            f"{spec.kind} '{spec.name}': parameters are numbers, words, true, false, null and lists of them ({error})"
+            f"{spec.kind} '{spec.name}': parameters must be numbers, strings, booleans, null or lists of them ({error})"
         ) from error
     return resolved
 

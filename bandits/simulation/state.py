@@ -1,4 +1,4 @@
-"""What an agent keeps: a walk through its arrays and numbers, in whatever objects, lists and dictionaries they lie."""
+"""Traverse the state of an agent: its arrays and numbers, within nested objects, lists and dictionaries."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ __all__ = ["Leaf", "leaves", "part"]
 
 
 class Leaf(NamedTuple):
-    """Something that an agent keeps: all but the objects that are walked through.
+    """A leaf of an agent's state: any value other than the containers that are traversed.
 
     Attributes:
         holder: The object, list or dictionary that has it.

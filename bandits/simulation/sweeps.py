@@ -1,4 +1,4 @@
-"""What a sweep makes of declarations: the values for each parameter, and a declaration for each of them."""
+"""Parameter sweeps: expand a specification into one copy for each value."""
 
 from __future__ import annotations
 

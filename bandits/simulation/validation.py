@@ -1,4 +1,4 @@
-"""Checks what agents and environments return in every round, before anybody misreads it."""
+"""Validate the contexts, actions and feedback that agents and environments return in each round."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _NOTHING: Any = object()  # not None, which an agent may return by mistake
 
 
 class RoundValidator:
-    """Knows the shapes of a batch, and refuses others.
+    """Checks the shape, dtype and range of the arrays of a round.
 
     Most agents and environments return the same arrays in every round, with other numbers. An array that has passed is
-    recognised, and only its numbers are looked at again: the rest would cost more than the round of a small batch.
+    recognised, and only its values are checked again: a full check would cost more than a round of a small batch.
 
     Args:
-        problem: What is played.
+        problem: The problem, which defines the shapes.
         size: Number of replications B.
         first: Number of the first replication, for messages.
     """
@@ -39,7 +39,7 @@ class RoundValidator:
         self._action = self._flat_action = self._reward = self._regret = _NOTHING  # the arrays that passed last
 
     def context(self, context: Any, *, last: bool) -> Any:
-        """The context, if it has the declared shape; its numbers are looked at in the ``last`` round of a stretch."""
+        """The context, if it has the declared shape; its values are checked if ``last``, at a checkpoint."""
         if (shape := self._context_shape) is not None:
             if type(context) is not np.ndarray or context.shape != shape or context.dtype != _FLOAT:
                 raise PlayError(f"the environment's context must be float64 of shape {shape}, got {_kind(context)}")
@@ -57,27 +57,27 @@ class RoundValidator:
             raise PlayError(f"the agent chose arm {arm}, expected 0..{self._n_arms - 1} (replication {replication})")
         if self._n_places is not None and (b := _first_repeated(self._action)) >= 0:
             listed = self._action[:, b].tolist()
-            raise PlayError(f"the agent's list {listed} names an arm twice (replication {self._first + b})")
+            raise PlayError(f"the agent's slate {listed} contains an arm twice (replication {self._first + b})")
         if self._lists:
             self._check_lists()
         checked: IntArray = self._action
         return checked
 
     def _check_lists(self) -> None:
-        """Refuse a list that is not allowed; now and then, for to compare them all takes time."""
+        """Reject a slate that is not allowed. This is slow, so it is checked in some rounds only."""
         self._calls += 1
         if self._calls & (self._calls - 1):  # in the rounds 1, 2, 4, 8, ...
             return
         for b, listed in enumerate(self._action.T.tolist()):
             if tuple(listed) not in self._lists:
-                raise PlayError(f"the list {listed} is not among those allowed (replication {self._first + b})")
+                raise PlayError(f"the slate {listed} is not among those allowed (replication {self._first + b})")
 
     def _converted(self, action: Any) -> IntArray:
         """Accept any integer array of the right shape; refuse the rest with a message that names the remedy."""
         array = np.asarray(action)
         if array.shape != self._action_shape:
             each = "one arm per replication" if len(self._shape) == 1 else "one arm per learner and replication"
-            each = each if self._n_places is None else "one arm per place and replication"
+            each = each if self._n_places is None else "one arm per position and replication"
             raise PlayError(f"the agent's action has shape {array.shape}, expected {self._action_shape}: {each}")
         if array.dtype.kind not in "iu":
             raise PlayError(f"the agent's action has dtype {array.dtype}, expected int64: arms are counted from 0")
@@ -98,14 +98,14 @@ class RoundValidator:
             self._reward, self._regret = reward, regret
             if (shape := self._costs_shape) is not None and getattr(feedback.costs, "shape", None) != shape:
                 raise PlayError(
-                    f"the environment has budgets, so its feedback must say costs= of shape {shape}, got "
+                    f"the environment has budgets, so its feedback must include costs= of shape {shape}, got "
                     f"{_kind(feedback.costs)}"
                 )
         return feedback
 
 
 def _rows(lists: IntArray | None) -> set[tuple[int, ...]]:
-    """The lists that are allowed, if not all are."""
+    """The slates that are allowed, if not all are."""
     return set() if lists is None else {tuple(row) for row in lists.tolist()}
 
 
@@ -124,7 +124,7 @@ def first_invalid(action: IntArray, n_arms: int, least: int) -> int:
 
 @kernel
 def _first_repeated(action: IntArray) -> int:
-    """First replication whose list (M, B) names an arm twice, or -1."""
+    """First replication whose slate (M, B) contains an arm twice, or -1."""
     for b in range(action.shape[1]):
         for i in range(action.shape[0]):
             for j in range(i):

@@ -1,4 +1,4 @@
-"""What every worker process needs, made ready once: the server that they are forked from imports this module.
+"""Preload what every worker needs: the fork server imports this module once.
 
 That saves each of them a second or two: the built-in agents and environments, numba's runtime, which the first call of
 a kernel compiles, and what the first log rows load.

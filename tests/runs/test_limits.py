@@ -47,7 +47,7 @@ def test_an_array_that_the_memory_has_no_room_for_is_not_filled(tmp_path, monkey
     """Linux would give it away, and kill the process as it fills it."""
     monkeypatch.setattr("bandits.numerics.memory.memory", lambda: 1e8)
     wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=5000)], agents=[agent("linucb")])
-    with pytest.raises(BadParameter, match=r"linucb needs more memory than there is here: take fewer"):
+    with pytest.raises(BadParameter, match=r"linucb needs more memory than is available: use fewer"):
         start(wide, tmp_path / "run")
     assert not (tmp_path / "run").exists()
 
@@ -56,11 +56,13 @@ def test_workers_that_the_memory_has_no_room_for(tmp_path, monkeypatch):
     """Two replications have a matrix of 8 MB each."""
     monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 7e7)
     wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=1000)], agents=[agent("linucb")])
-    with pytest.raises(BadParameter, match=r"needs 16.* MB .* each of 4 workers, and here are 70 MB: use --workers 3"):
+    with pytest.raises(
+        BadParameter, match=r"needs 16.* MB .* each of 4 workers, but this machine has 70 MB: use --workers 3"
+    ):
         start(wide, tmp_path / "run", Settings(workers=4))
     assert len(wide.plan(workers=3)[0]) == len(wide.replace(replications=3).plan(workers=4)[0]) == 1
     monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 1e7)
-    with pytest.raises(BadParameter, match=r"MB of memory, and here are 10 MB: take fewer arms"):
+    with pytest.raises(BadParameter, match=r"MB of memory, but this machine has 10 MB: use fewer arms"):
         wide.plan()
 
 

@@ -102,7 +102,7 @@ def test_no_split_changes_a_bit(runs, tmp_path):
 def test_a_longer_run_goes_on_between_blocks(tmp_path):
     short = STUDY.replace(replications=400, block=20)
     place = start(short, tmp_path / "run", ONE).place
-    with pytest.raises(UsageError, match="stands for 20 replications: play 400 or 420 of them, not 410"):
+    with pytest.raises(UsageError, match="block size 20, got 410: use 400 or 420"):
         resume(place, ONE, replications=410)
     resume(place, ONE, replications=420)
     straight = start(short.replace(replications=420), tmp_path / "straight", ONE).place

@@ -63,7 +63,7 @@ def test_agents_choose_among_the_arms_that_are_there():
     [
         (np.full(SIZE, 5), r"chose arm 5, expected 0\.\.4"),
         (np.zeros(SIZE), "dtype float64, expected int64"),
-        ((np.arange(SIZE) * -1 - 1) % 5, "which is not there"),
+        ((np.arange(SIZE) * -1 - 1) % 5, "which is absent in this round"),
     ],
 )
 def test_an_arm_that_is_not_there_or_none_is_refused_in_one_line(action, says):

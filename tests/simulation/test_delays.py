@@ -257,7 +257,7 @@ def test_the_command_line_does_not_delay_messages_in_place_of_rewards():
             {"window": 10, "delay": [20, 30]},
             "delay.* 20.*window 10",
         ),
-        ({"missing": 1.0}, "missing is a share"),
+        ({"missing": 1.0}, "missing must be a probability"),
         ({"delay": "no_such_file.csv"}, "cannot read no_such_file.csv"),
         ({"dellay": 3}, "no parameter 'dellay'"),
     ],

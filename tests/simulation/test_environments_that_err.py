@@ -42,7 +42,7 @@ def absent(value):
         ({"log": lambda self, t: {"sold": np.zeros(8)} if t > 1 else {}}, "same columns"),
         (absent([True, False, False]), r"absent.*bool.*\(3, 1\) or \(3, 8\)"),
         (absent([[1], [0], [0]]), r"absent\(t\) must return bool"),
-        (absent([[True]] * 3), "with an arm that is there"),
+        (absent([[True]] * 3), "with at least one arm available"),
         (
             {
                 "more": {"context": Context(n_features=2, per_arm=False)},

@@ -97,7 +97,7 @@ def test_a_default_that_is_not_plain_data_is_refused():
         def __init__(self, problem, streams, *, rule=lambda x: x):
             self.rule = rule
 
-    with pytest.raises(BadParameter, match="parameters are numbers, words"):
+    with pytest.raises(BadParameter, match="parameters must be numbers, strings"):
         experiment(agents=[agent("lambda_default")]).cells()
 
 

@@ -147,7 +147,7 @@ class ChangesContext(Sound):
     ],
 )
 def test_an_agent_that_touches_what_is_not_its_own_is_found(cls, env):
-    assert "Copy what you keep" in refusal_of(cls, env)
+    assert "Copy the arrays that you keep" in refusal_of(cls, env)
 
 
 class DrawsTheNoise(Sound):

@@ -69,7 +69,7 @@ def test_an_agent_that_learns_its_own_choices_only_is_given_no_other_list():
 
 
 def test_an_agent_that_needs_each_value_gets_no_late_list():
-    with pytest.raises(UnsupportedProblem, match="values are late"):
+    with pytest.raises(UnsupportedProblem, match="feedback is delayed"):
         simulate(PAIRS.with_parameters(delay=2), [declaring(needs_each_value=True)], horizon=20, replications=2)
 
 

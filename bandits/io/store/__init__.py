@@ -1,1 +1,1 @@
-"""Run folders: written whole, with checksums, and read back; also after a power loss, and by one writer at a time."""
+"""Storage of run folders: atomic writes that survive a power loss, checksums, and a single writer."""

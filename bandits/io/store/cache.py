@@ -1,4 +1,4 @@
-"""The folder of files that can be made again, such as trained weights, and how a file gets there."""
+"""The cache folder, for files that can be recomputed, such as trained weights."""
 
 from __future__ import annotations
 

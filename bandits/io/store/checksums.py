@@ -1,4 +1,4 @@
-"""Checksums that travel with what they are of, so that data is checked where it is used.
+"""CRC-32 checksums of metadata and columns, stored with the data and checked when it is read.
 
 Facts are plain data with an entry ``crc32`` over all others, in run.json as in the metadata of Parquet files. Each
 column of a table has one over its values as they are read: whatever went wrong on the way, in a page, in the file's

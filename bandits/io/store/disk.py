@@ -1,4 +1,4 @@
-"""Files on a disk of this machine that survive a power loss.
+"""Atomic, durable writes to a local disk: files survive a power loss.
 
 A file is written under another name, its data is flushed to the disk, and only then does it get its own: a name never
 stands for less than the whole file. New names themselves are safe after `Disk.settle`, which costs one flush for each
@@ -17,7 +17,7 @@ __all__ = ["Disk"]
 
 
 class Disk:
-    """Writes files and folders, and knows which names the disk may not have yet."""
+    """Writes files and folders, and tracks the directory entries that are not flushed yet."""
 
     def __init__(self) -> None:
         self._unsettled: set[Path] = set()

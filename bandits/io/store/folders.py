@@ -156,7 +156,7 @@ class Folder:
 
     def _unwritten(self, name: str, error: OSError) -> StoreError:
         if self.is_local and not self.path.is_dir():
-            return StoreError(f"{self.place} was removed while it was written to: start the run again")
+            return StoreError(f"{self.place} was removed during the run: start the run again")
         return StoreError(f"cannot write {self._place_of(name)}: {reason(error)}")
 
     def _place_of(self, name: str) -> str:

@@ -1,4 +1,4 @@
-"""The outline of a log column: all that tables and curves of means need, in a hundredth of the numbers."""
+"""Summary statistics (the outline) of a log column: enough for tables and mean curves, at a hundredth of the size."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def last_decades(t: IntArray, decades: float = 1.0) -> NDArray[np.bool_]:
 
 @dataclass(frozen=True)
 class Outline:
-    """R replications of a column with C checkpoints.
+    """Summary statistics of R replications of a column with C checkpoints.
 
     Attributes:
         last: Values at the horizon, (R,).

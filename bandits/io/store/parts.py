@@ -1,4 +1,4 @@
-"""Parts of a log: finished replications of a cell, in a Parquet file that knows what it is.
+"""Log parts: self-describing Parquet files, each with a range of finished replications of one cell.
 
 The metadata of its schema has the key ``bandits``: JSON that names the cell and has a checksum of each column. Both are
 checked whenever a part is read. Files of version 0.1.0 say nothing of the kind, and are read in runs of that time.
@@ -224,7 +224,7 @@ class Rows:
         self.checksummed = self._sums is not None
         if self._sums is None:
             if checksummed:
-                raise ValueError("it has no checksums, and the other files of the run have")
+                raise ValueError("it has no checksums, unlike the other files of the run")
             there = part is None or self._span() <= set(range(part.file_first, part.last + 1))
         else:
             if set(self._sums) != set(self.names):
@@ -233,7 +233,7 @@ class Rows:
                 raise ValueError("it belongs to another cell")
             there = part is None or facts.get("replications") == [part.file_first, part.last]
         if not there:
-            raise ValueError("its replications are not those of its name")
+            raise ValueError("its replications do not match its file name")
 
     def read(self, columns: Sequence[str] | None = None) -> pa.Table:
         """Some columns, by default all, on one thread: for many small files that is several times as fast as on more.
@@ -246,7 +246,7 @@ class Rows:
         for name in table.column_names:
             if self._sums is None:
                 if name in _FINITE and not np.isfinite(table[name].to_numpy()).all():
-                    raise ValueError(f"its {name} is not finite throughout")
+                    raise ValueError(f"its {name} has values that are not finite")
             elif column_crc32(table[name]) != self._sums[name]:
                 raise ValueError(f"its {name} is not what was written")
         return table

@@ -1,4 +1,4 @@
-"""Run folders: what an experiment leaves on disk.
+"""Run folders: the on-disk format of an experiment's results.
 
     results/<experiment>-<UTC time>/
       run.json          declaration as resolved, seed, versions, machine, status, failures, timing
@@ -14,8 +14,7 @@ and what the setting adds. A neural run has a trial in place of agent and enviro
 What is written can be relied on:
 
 - Files appear whole or not at all, on a local disk also after a power loss (`bandits.io.store.disk`), and finished
-parts
-  are never written again.
+  parts are never written again.
 - Every file that is read back has checksums, and a part knows its cell (`bandits.io.store.checksums`,
   `bandits.io.store.parts`).
 - One process writes to a run. A lock says so where there are locks. Elsewhere run.json is only replaced by who knows
@@ -157,7 +156,7 @@ class RunFolder(Folder):
             raise self._unwritten("run.json", error) from error
         if now not in self._run_json:
             raise StoreError(
-                f"{self.place} was removed while it was written to: start the run again"
+                f"{self.place} was removed during the run: start the run again"
                 if now is None
                 else f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
                 f"is kept, and 'bandits resume {self.place}' plays what is missing"
@@ -266,8 +265,8 @@ class RunFolder(Folder):
         parts = [part for cell in sorted(cells) for part in self.unopened_parts(cell)]
         if twice := [part.path for part in parts if part.first > part.file_first]:
             raise RunFolderError(
-                f"{self.place}: {twice[0]} overlaps another, for two processes wrote to the run: 'bandits resume "
-                f"{self.place}' puts it in order"
+                f"{self.place}: {twice[0]} overlaps another, because two processes wrote to the run: 'bandits resume "
+                f"{self.place}' repairs it"
             )
         kind = dataset.partitioning(pa.schema([("cell", pa.string())]), flavor="hive")
         if not parts:
@@ -297,7 +296,7 @@ class RunFolder(Folder):
                 table = rows.read(columns)
                 each = None if rows.checksummed else self._rows_each.get(part.cell)
                 if each is not None and table.num_rows != each * (part.last - part.file_first + 1):
-                    raise ValueError("it has not one row for each replication and checkpoint")
+                    raise ValueError("it does not have one row for each replication and checkpoint")
                 if part.first == part.file_first:
                     return table
                 return table.filter(pc.greater_equal(rows.read(["replication"])["replication"], part.first))
@@ -357,7 +356,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
     more = f", and {len(failures) - 1} more" if len(failures) > 1 else ""
     message = (
         f"{first['label']} failed{more}: {first['cause']}. Tables hold only what was finished before, or nothing "
-        f"(NaN). Mend the cause, then 'bandits resume {folder.place}'"
+        f"(NaN). Fix the cause, then 'bandits resume {folder.place}'"
     )
     if message not in _warned:
         _warned.add(message)
@@ -373,5 +372,5 @@ def why_empty(folders: Sequence[RunFolder]) -> str:
     first = failures[0]
     return (
         f"{paths}: no replication is finished, {len(failures)} task(s) failed, first {first['label']} in "
-        f"{first['cause']}; mend the cause, then 'bandits resume'"
+        f"{first['cause']}; fix the cause, then 'bandits resume'"
     )

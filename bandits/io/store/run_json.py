@@ -1,4 +1,4 @@
-"""run.json: what a run was asked to do, and how it went. docs/reference/log-schema.md lists its entries."""
+"""run.json: the declaration, status and provenance of a run. docs/reference/log-schema.md lists its entries."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
     except (OSError, ValueError, RecursionError) as error:
         raise RunFolderError(f"cannot read {folder.place}/run.json: {reason(error)}") from error
     if not _is_complete(facts):
-        raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: it lacks facts")
+        raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
     if facts["schema"] != SCHEMA_VERSION:
         raise RunFolderError(
             f"{folder.place} has log schema {facts['schema']}, and this version reads {SCHEMA_VERSION}: "

@@ -1,4 +1,4 @@
-"""An agent whose rewards arrive late, in batches, or never.
+"""Delayed feedback for any agent: a wrapper that delivers rewards after a delay, in batches, or never.
 
 In the round in which rewards arrive, the agent learns from them one after the other, in the order of their plays. Fast
 agents take them all at once, with ``learn_each``. For the others, `update` is called for the first reward that arrived
@@ -6,12 +6,12 @@ in each replication, then for the second, and so on. Replications without one st
 (`bandits.simulation.delays.masked_update`). An agent that needs more of the old round than action and feedback gets it
 back first (`bandits.simulation.delays.round_state`).
 
-The second way alone would do, and is what lets an agent of two methods play. But it takes a call for each reward that
-the unluckiest replication gets in a round, where ``learn_each`` takes one.
+The second way works for every agent, also one with only `act` and `update`. But it needs as many calls in a round as
+the largest number of rewards that any replication receives, where ``learn_each`` needs one.
 
 Where an arm is replaced by a new one, the agent forgets the old one (`bandits.simulation.delays.arm_reset`), and
-rewards of the old one that are on their way are lost. With batches, it hears of a new arm at the end of the batch, as
-of all else.
+pending rewards of the old one are dropped. With batched feedback, the reset happens at the end of the batch, like every
+update.
 """
 
 from __future__ import annotations
@@ -34,14 +34,14 @@ __all__ = ["DelayedAgent"]
 
 
 class DelayedAgent:
-    """Plays as an agent does whose rewards arrive late.
+    """Wraps an agent so that it learns from delayed, batched or missing feedback.
 
     Args:
         agent: The agent.
-        problem: What it plays.
+        problem: The problem that it plays.
         arrivals: When rewards arrive.
         streams: Random streams of the batch; delays are drawn from ``delay``.
-        horizon: Last round: what would arrive later is forgotten.
+        horizon: Last round; rewards that would arrive later are dropped.
         renewed: `Environment.renewed`, if arms are replaced.
 
     Attributes:
@@ -87,7 +87,7 @@ class DelayedAgent:
         return self.agent.act(t, context)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Send the reward off, and let the agent learn from those that arrive in this round."""
+        """Queue the reward, and let the agent learn from those that arrive in this round."""
         if self._played is not None:
             self._played(t, action)
         self._send(t, action, feedback)
@@ -102,7 +102,7 @@ class DelayedAgent:
             self._update(then, rewards)
 
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Send a play off, with notes of all that its update will need; they are taken off again from the end."""
+        """Queue a play with the arrays (``notes``) that its update will need; they are popped again from the end."""
         notes = self._round_state.notes(self._context, action)
         if feedback.observations is not None and self._learn_each is None:
             notes.append(feedback.observations)

@@ -1,4 +1,4 @@
-"""Let an agent forget an arm that has been replaced by another one.
+"""Mortal arms: reset an agent's state for an arm that has been replaced by a new one.
 
 What the agent keeps of this arm is put back to what it was before the first round. So it plays the new arm as one that
 it has never played. This needs agents that keep what they know of each arm apart: ``changes_played_arm_only``, see
@@ -18,11 +18,11 @@ __all__ = ["ArmReset"]
 
 
 class ArmReset:
-    """Knows how an agent began, and which arms it has yet to forget.
+    """Stores an agent's initial state, and restores it for arms that are replaced.
 
     Args:
         agent: The agent, before the first round.
-        problem: What it plays.
+        problem: The problem that it plays.
         size: Number of replications B.
 
     Attributes:
@@ -34,7 +34,7 @@ class ArmReset:
 
     def __init__(self, agent: Agent, problem: Problem, size: int) -> None:
         if not Abilities.of(agent).changes_played_arm_only:
-            raise UnsupportedProblem("cannot forget an arm that is replaced: play ucb1 or thompson_beta")
+            raise UnsupportedProblem("cannot reset its state for a replaced (mortal) arm: use ucb1 or thompson_beta")
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)
         self._new: list[IntArray] = []
         state = list(leaves(agent))

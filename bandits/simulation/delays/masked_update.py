@@ -1,8 +1,8 @@
-"""Let an agent learn in some replications only: in the others it stays as if `update` had not been called.
+"""Masked update: update an agent in some replications, and leave its state in the others unchanged.
 
-Agents keep what they know in arrays whose last axis is the replication. What these hold for the replications that learn
-nothing is put aside, the agent learns, and it is put back. With ``changes_played_arm_only`` that is one row of each
-array, not all K. An agent that keeps other objects cannot be put back from outside, and has ``update_some`` instead.
+Agents keep their state in arrays whose last axis is the replication. The entries of masked replications are saved
+before `update` and restored after it. With ``changes_played_arm_only`` that is one row of each array, not all K. State
+in other objects cannot be restored from outside, so such an agent defines ``update_some`` instead.
 """
 
 from __future__ import annotations
@@ -51,11 +51,11 @@ def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> N
 
 
 class MaskedUpdate:
-    """Updates an agent in some replications.
+    """Updates an agent only in the replications that a mask selects.
 
     Args:
         agent: The agent.
-        problem: What it plays.
+        problem: The problem that it plays.
         size: Number of replications B.
     """
 
@@ -98,7 +98,7 @@ class MaskedUpdate:
         """
         name = type(self._agent).__name__
         remedy = (
-            "some rewards are late or missing: keep what it learns in arrays whose last axis is the replication, or "
+            "some rewards are delayed or missing: keep its state in arrays whose last axis is the replication, or "
             "define update_some(t, action, feedback, seen)"
         )
         low, high = self._problem.reward_range or (0.0, 1.0)

@@ -22,11 +22,11 @@ __all__ = ["ConstantDelayQueue", "DelayQueue", "DelayedRewards", "RandomDelayQue
 
 
 class DelayedRewards(NamedTuple):
-    """Plays whose rewards arrive now: at most one of each replication, or with ``lanes`` any number.
+    """Rewards that arrive in this round: at most one per replication, or any number with ``lanes``.
 
     Attributes:
         action, reward: Of the plays, (B,), or (n,) with ``lanes``.
-        notes: What else belongs to them, arrays (.., B).
+        notes: Saved state of their rounds, arrays (.., B).
         arrived: Where there is a play, (B,); None for everywhere. Elsewhere the rest is valid, but means nothing.
         lanes: Replication of each play, (n,); None for one of each.
     """
@@ -50,7 +50,7 @@ class DelayQueue(Protocol):
 
 
 class ConstantDelayQueue:
-    """Rewards of a round that arrive in the same later round in all replications, but for those that never arrive."""
+    """Queue for a constant delay: the rewards of a round arrive together, except for missing ones."""
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int) -> None:
         self._delay, self._end_of_batch, self._missing = arrivals.constant, arrivals.end_of_batch, arrivals.missing
@@ -161,9 +161,9 @@ class RandomDelayQueue:
     """Queue for rewards that each have their own random delay.
 
     Args:
-        arrivals: When they arrive.
-        stream: Where delays are drawn.
-        horizon: Last round: what would arrive later is forgotten.
+        arrivals: The delay model.
+        stream: Random stream of the delays.
+        horizon: Last round; rewards that would arrive later are dropped.
         in_turns: Hand over at most one play of each replication at a time, not all that arrive in a round at once.
     """
 
@@ -222,5 +222,5 @@ def _bits(note: NDArray[Any]) -> IntArray:
 
 
 def _value(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
-    """What `_bits` has made of them."""
+    """The inverse of `_bits`."""
     return bits.view(dtype) if dtype.itemsize == 8 else bits.view(np.float64).astype(dtype)

@@ -1,4 +1,4 @@
-"""What an agent needs to know again of an old round, to learn from a reward that comes late."""
+"""Save the state of a round, so that an agent can learn from its reward after a delay."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ __all__ = ["RoundState"]
 
 
 class RoundState:
-    """Takes notes of a round, and gives them back to the agent.
+    """Saves the state of a round, and restores it before the delayed update.
 
-    They are the arrays that the agent names in ``remembers``, or else the context, from which `act` is called again.
+    It saves the arrays that the agent names in ``remembers``, or else the context, with which `act` is called again.
 
     Args:
         agent: The agent.
-        problem: What it plays.
+        problem: The problem that it plays.
     """
 
     def __init__(self, agent: Agent, problem: Problem) -> None:
@@ -60,7 +60,7 @@ class RoundState:
         return played.reshape(*note.shape[:-2], 1, -1)
 
     def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:
-        """Give them back for an update that counts as that of round t; return what else there is in ``notes``."""
+        """Restore the state for an update that counts as that of round t; return what else there is in ``notes``."""
         if self._names is None:
             self._agent.act(t, notes[0])
             return notes[1:]

@@ -1,11 +1,11 @@
-"""When rewards arrive: parameters that every environment has besides its own.
+"""Delay models: the parameters for delayed, batched and missing feedback that every environment accepts.
 
     environment("bernoulli", means=[0.05, 0.04], delay=100)                     # a hundred rounds later
     environment("bernoulli", means=[0.05, 0.04], delay="exponential:100")       # a hundred rounds later on average
     environment("bernoulli", means=[0.05, 0.04], delay="days.csv")              # as often as in a file; inf is never
     environment("bernoulli", means=[0.05, 0.04], batch_every=1000)              # together, every thousand rounds
 
-Delays are drawn by replication and round, whatever agent plays and whichever arm.
+Delays depend only on the replication and the round, not on the agent or the arm (common random numbers).
 """
 
 from __future__ import annotations
@@ -29,15 +29,15 @@ NEVER = 2**62  # later than any round
 
 @dataclass(frozen=True, kw_only=True)
 class Arrivals:
-    """How late rewards arrive.
+    """The delay model of an environment: delayed, batched and missing feedback.
 
     Attributes:
         delay: Rounds from a play to its reward: a number, a list of numbers to draw from, a file with such a list, or
             "exponential:MEAN", rounded down. Infinity is never.
-        batch_every: Agents get what has arrived in every so many rounds only.
-        missing: Share of the rewards that never arrive.
-        window: For conversions: a reward above 0 that takes longer than this is lost, and a play without a reward is
-            known to have none only after so many rounds.
+        batch_every: Batched feedback: agents receive the rewards that have arrived only once in this many rounds.
+        missing: Probability that a reward never arrives.
+        window: Conversion window in rounds: a reward above 0 with a longer delay is lost (censored), and a zero reward
+            is observed only when the window ends.
     """
 
     delay: float | str | Sequence[float] = 0.0
@@ -53,7 +53,7 @@ class Arrivals:
         if self.batch_every < 1:
             raise BadParameter(f"batch_every must be at least 1 round, got {self.batch_every}")
         if not 0 <= self.missing < 1:
-            raise BadParameter(f"missing is a share of the rewards, at least 0 and below 1, got {self.missing:g}")
+            raise BadParameter(f"missing must be a probability in [0, 1), got {self.missing:g}")
         if self.window is not None and self.window < 0:
             raise BadParameter(f"window must be at least 0 rounds, got {self.window}")
 

@@ -1,4 +1,4 @@
-"""Play an agent from another package: one Python object per replication.
+"""External agents: wrap a bandit algorithm from another package, with one Python object per replication.
 
     external_agent("their_ucb", lambda n_arms, seed: TheirUCB(n_arms, seed=seed))
 
@@ -29,7 +29,7 @@ __all__ = ["ForeignPolicy", "external_agent"]
 
 
 class ForeignPolicy(Protocol):
-    """What the wrapped object must have. Each method can also take a ``context``."""
+    """Interface of an external agent's object. Each method can also take a ``context``."""
 
     def select_arm(self) -> int:
         """Choose an arm, 0..K-1."""
@@ -94,7 +94,7 @@ def _takes_context(method: Callable[..., Any], problem: Problem) -> bool:
     except ValueError:  # compiled, without a signature
         return False
     if wanted is not None and wanted.default is wanted.empty and problem.context is None:
-        raise UnsupportedProblem("needs a context, and the environment shows none: play it on linear or classification")
+        raise UnsupportedProblem("needs a context, but the environment has none: run it on linear or classification")
     return wanted is not None and problem.context is not None
 
 
@@ -123,7 +123,7 @@ def registered(name: str, make: Callable[..., Any], base: type, source: str, fir
         first: What the first argument of ``make`` is called.
 
     Raises:
-        BadParameter: ``make`` is an object, not what makes one.
+        BadParameter: ``make`` is not callable.
     """
     if not callable(make):
         kind = type(make).__name__
@@ -131,14 +131,14 @@ def registered(name: str, make: Callable[..., Any], base: type, source: str, fir
             f"make must be a function that returns a new object for each replication, got one {kind}: give "
             f"lambda {first}, seed: {kind}(...)"
         )
-    summary = (inspect.getdoc(make) or f"{name}, a foreign policy").split("\n")[0]
+    summary = (inspect.getdoc(make) or f"{name}, an external agent").split("\n")[0]
     keywords = [p for p in inspect.signature(make).parameters.values() if p.kind is p.KEYWORD_ONLY]
     leading = [inspect.Parameter(n, inspect.Parameter.POSITIONAL_ONLY) for n in ("problem", "streams")]
     cls = type(
         name,
         (base,),
         {
-            "__doc__": f"{summary} (foreign: one Python object per replication, slow).",
+            "__doc__": f"{summary} (external: one Python object per replication, slow).",
             "__module__": make.__module__,
             "__signature__": inspect.Signature([*leading, *keywords]),
             "make": staticmethod(make),
@@ -148,7 +148,10 @@ def registered(name: str, make: Callable[..., Any], base: type, source: str, fir
 
 
 def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str = "") -> type:
-    """Register an agent from another package, with one object per replication.
+    """Register an external agent: a bandit algorithm from another package, with one object per replication.
+
+    The object needs the methods ``select_arm()``, which returns an arm in 0..K-1, and ``update(arm, reward)``. Python
+    is called for every replication and round, so this is much slower than an agent on arrays.
 
     Args:
         name: Name to register.
@@ -161,6 +164,23 @@ def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str
         The agent class that was registered.
 
     Raises:
-        BadParameter: ``make`` is an object, not what makes one.
+        BadParameter: ``make`` is not callable.
+
+    Example:
+        >>> from bandits import agent, environment, external_agent, simulate
+        >>> class RoundRobin:
+        ...     def __init__(self, n_arms, seed):
+        ...         self.n_arms, self.pulls = n_arms, 0
+        ...
+        ...     def select_arm(self):
+        ...         return self.pulls % self.n_arms
+        ...
+        ...     def update(self, arm, reward):
+        ...         self.pulls += 1
+        >>> _ = external_agent("my_round_robin", RoundRobin)
+        >>> arms = environment("bernoulli", means=[0.75, 0.25])
+        >>> log = simulate(arms, agent("my_round_robin"), horizon=100, replications=2)
+        >>> log.to_pandas(at=100)["regret"].tolist()
+        [25.0, 25.0]
     """
     return registered(name, make, _ForeignAgent, source, "n_arms")

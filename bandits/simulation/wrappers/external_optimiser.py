@@ -1,9 +1,10 @@
-"""Play an optimiser from another package: it looks for the point with the lowest value.
+"""External optimisers: wrap a black-box minimiser from another package as an agent.
 
     external_optimiser("my_search", lambda box, seed: MySearch(box, seed))
 
 The object has ``ask()``, which returns a point, and ``tell(point, value)``. It may be asked again before earlier points
-have their values, if these are late. Many optimisers call the function themselves. Then return what calls them:
+have their values, if feedback is delayed. For an optimiser that calls the objective itself, return a function that
+takes the objective and returns the best point:
 
     external_optimiser("powell", lambda box, seed: lambda f: minimize(f, box.mean(axis=1), method="Powell").x)
 
@@ -31,7 +32,7 @@ Function = Callable[[ArrayLike], float]
 
 
 class Optimiser(Protocol):
-    """What the wrapped object must have."""
+    """The ask-and-tell interface of an external optimiser."""
 
     def ask(self) -> ArrayLike:
         """Choose a point, (d,)."""
@@ -44,10 +45,10 @@ Make = Callable[..., Optimiser | Callable[[Function], ArrayLike]]
 
 
 class OptimiserAgent:
-    """Plays one optimiser for each replication: what ``make(box, seed, **parameters)`` returns.
+    """Agent that runs one external optimiser per replication, built by ``make(box, seed, **parameters)``.
 
     Args:
-        problem: What the agent may know: the ``box`` in which points lie. One outside of it is moved to its edge.
+        problem: The problem, whose ``box`` is the search space. Points outside it are clipped.
         streams: Random streams of the batch; optimisers get seeds of their own.
         parameters: Those of the optimiser.
 
@@ -62,7 +63,9 @@ class OptimiserAgent:
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         if problem.box is None:
-            raise UnsupportedProblem("looks for a point, and here are arms: play it on black_box")
+            raise UnsupportedProblem(
+                "needs a continuous search space, but the environment has discrete arms: run it on black_box"
+            )
         self._box, self._asked = problem.box, 0
         made = [type(self).make(problem.box.copy(), seed, **parameters) for seed in seeds_of(streams)]
         self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in made]
@@ -147,7 +150,10 @@ def _search(
 
 
 def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
-    """Register an optimiser from another package, with one object per replication.
+    """Register an external optimiser: a black-box minimiser from another package, with one object per replication.
+
+    The object has an ask-and-tell interface: ``ask()`` returns a point, and ``tell(point, value)`` receives its value.
+    Run it on the environment ``black_box``, or on one from `register_function`.
 
     Args:
         name: Name to register.
@@ -161,6 +167,24 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         The agent class that was registered.
 
     Raises:
-        BadParameter: ``make`` is an object, not what makes one.
+        BadParameter: ``make`` is not callable.
+
+    Example:
+        >>> import numpy as np
+        >>> from bandits import agent, environment, external_optimiser, simulate
+        >>> class RandomSearch:
+        ...     def __init__(self, box, seed):
+        ...         self.box, self.rng = box, np.random.default_rng(seed)
+        ...
+        ...     def ask(self):
+        ...         return self.rng.uniform(self.box[:, 0], self.box[:, 1])
+        ...
+        ...     def tell(self, point, value):
+        ...         pass
+        >>> _ = external_optimiser("my_random_search", RandomSearch)
+        >>> branin = environment("black_box", function="branin")
+        >>> log = simulate(branin, agent("my_random_search"), horizon=200, replications=2)
+        >>> bool(log.to_pandas(at=200)["simple_regret"].max() < 2.0)
+        True
     """
     return registered(name, make, OptimiserAgent, source, "box")

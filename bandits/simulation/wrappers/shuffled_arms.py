@@ -1,4 +1,4 @@
-"""Arms under other names: what an agent calls arm 0 is another arm in every replication.
+"""Shuffled arms: permute the arms at random in every replication.
 
 An agent that favours low arms, or never leaves the first one, looks good where the best arm happens to be the first.
 With shuffled arms it does not. Agents compared on one environment meet the same order, and the log has the arms as the
@@ -20,11 +20,11 @@ __all__ = ["Shuffled", "why_not_shuffled"]
 
 
 class Shuffled:
-    """Plays as an agent does that knows the arms by other names.
+    """Wraps an agent so that it sees the arms in a random order.
 
     Args:
         agent: The agent.
-        problem: What it plays.
+        problem: The problem that it plays.
         streams: Random streams of the batch; the order is drawn from ``instance``.
     """
 
@@ -49,7 +49,7 @@ class Shuffled:
         self._agent.update(t, np.where(action < 0, -1, own) if self._lists else own, feedback)
 
     def _translated(self) -> IntArray:
-        """The agent's answer, -1 where it is undecided."""
+        """The agent's recommendation, -1 where it is undecided."""
         answer: IntArray = self._agent.answer()  # type: ignore[attr-defined]  # see the constructor
         return np.where(answer < 0, answer, self._order[answer, self._lane])
 
@@ -58,12 +58,12 @@ def why_not_shuffled(problem: Problem) -> str | None:
     """How an agent tells arms apart before it plays, so that they cannot change names; None where all look alike."""
     sd, context = problem.noise_sd, problem.context
     reasons = {
-        "they belong to a population of learners": problem.n_learners is not None,
-        "some are not always there": problem.absent is not None,
-        "each shows certain others": problem.observation_sd is not None,
-        "only some lists are allowed": problem.lists is not None,
+        "the environment is multi-agent": problem.n_learners is not None,
+        "some are sleeping arms": problem.absent is not None,
+        "they are linked by side observations": problem.observation_sd is not None,
+        "only certain slates are allowed": problem.lists is not None,
         "the last one skips the round": problem.budgets is not None,
-        "each stands for a number": problem.arm_values is not None,
+        "each has a numeric value": problem.arm_values is not None,
         "each has a price": problem.prices is not None,
         "their known noise differs": sd is not None and len(np.unique(sd)) > 1,
         "each has features of its own": context is not None and context.per_arm,

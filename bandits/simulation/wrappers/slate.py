@@ -1,7 +1,8 @@
-"""Let an agent that plays one arm fill a list: it is asked once for each place, without the arms that it has named.
+"""Slates from any single-arm agent: ask it once per position, excluding the arms that it has already chosen.
 
 An index policy then plays the arms with the largest indices, and Thompson sampling those with the largest samples:
-the same call in the same round draws the same numbers. What was seen is learnt one after the other, from the top.
+the same call in the same round draws the same numbers. The agent is updated with each observed position in turn,
+from the top.
 """
 
 from __future__ import annotations
@@ -22,15 +23,15 @@ _AS_THE_AGENT = {"answer", "leading", "phases", "estimate", "learns_own_choices"
 
 
 class SlateAgent:
-    """Plays lists as an agent does that knows one arm at a time.
+    """Wraps a single-arm agent so that it chooses slates.
 
     Args:
-        problem: What is played; any different arms make a list.
+        problem: The combinatorial problem; any distinct arms form a valid slate.
         size: Number of replications B.
 
     Attributes:
-        problem: The same as the agent gets to know it.
-        agent: Who fills the places; its name is public, so that saved policies hold what it knows.
+        problem: The single-arm problem that the wrapped agent sees.
+        agent: The wrapped agent. The attribute is public, so that saved policies include its state.
     """
 
     def __init__(self, problem: Problem, size: int) -> None:
@@ -43,7 +44,7 @@ class SlateAgent:
         )
 
     def __getattr__(self, name: str) -> Any:
-        """What the agent offers or needs, as far as it means the same for a list."""
+        """What the agent offers or needs, as far as it means the same for a slate."""
         return getattr(self.agent, name) if name in _AS_THE_AGENT else object.__getattribute__(self, name)
 
     @property
@@ -55,7 +56,7 @@ class SlateAgent:
         return tuple(f"agent.{name}" for name in names)
 
     def taken(self, t: int) -> Any:
-        """Arms that are in the list already, or not there at all."""
+        """Arms that are in the slate already, or absent."""
         return self._taken if self._absent is None else self._taken | self._absent(t)
 
     def fill(self, agent: Any) -> SlateAgent:
@@ -65,7 +66,7 @@ class SlateAgent:
         return self
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        """Choose a list: int64, shape (M, B)."""
+        """Choose a slate: int64, shape (M, B)."""
         self._taken[:] = False
         for row in self._list:
             row[:] = self.agent.act(t, context)
