@@ -1,4 +1,4 @@
-"""Neural models on the engine's scheduler: jobs that ask for a share of a GPU and run a batch of seeds at once.
+"""Neural adapter: runs torch, diffusers and PEFT models on the engine's scheduler, as batches of seeds on a GPU share.
 
 Nothing here is imported by ``import bandits``: it needs the extra ``neural``, see `bandits._text.installing`.
 Declarations and jobs (`experiment`, `trial_cells`, `trial_job`) do without torch until a job runs.

@@ -1,4 +1,4 @@
-"""A bounded cache of models: each is loaded once per process, the least recently used one goes first."""
+"""Least-recently-used (LRU) cache of models, so that each is loaded once per process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What cells.parquet says of trials and trainings."""
+"""The rows of cells.parquet for trials and trainings."""
 
 from __future__ import annotations
 

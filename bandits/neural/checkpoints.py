@@ -1,4 +1,4 @@
-"""Checkpoints inside a trial: if its process is killed, a batch goes on from the last one.
+"""Checkpoints inside a trial: if its process is killed, a batch resumes from the last one.
 
 They lie in the folder of caches, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
 finds only what the same trial, with the same code, left on the same kind of device with the same torch.
@@ -55,7 +55,7 @@ class Checkpoint:
         return time.monotonic() >= self._next
 
     def save(self, state: dict[str, Any]) -> None:
-        """Write plain data and tensors, with the state of common generators; warn if the disk does not take them.
+        """Write plain data and tensors, with the state of the global generators; warn if writing fails.
 
         Raises:
             BadParameter: There is something else in it.
@@ -70,8 +70,8 @@ class Checkpoint:
                 _read(io.BytesIO(written.getvalue()))
         except Exception as error:
             raise BadParameter(
-                "a checkpoint holds tensors, numbers, text, and lists and dicts of these, such as what state_dict() "
-                f"returns: {in_one_line(error, 120)}"
+                "a checkpoint can hold only tensors, numbers, text, and lists and dicts of these, such as what "
+                f"state_dict() returns: {in_one_line(error, 120)}"
             ) from error
         self._tried = True
         try:
@@ -83,7 +83,7 @@ class Checkpoint:
         self._next = now + max(EVERY_S, (now - begun) / _SHARE)
 
     def load(self) -> dict[str, Any] | None:
-        """What was written last, on the CPU, and common generators as they were then; None if there is nothing."""
+        """Return the last checkpoint, on the CPU, and restore the global generators; None if there is none."""
         if not self._path.is_file():
             return None
         state: dict[str, Any] = _read(self._path)
@@ -91,7 +91,7 @@ class Checkpoint:
         return state
 
     def remove(self) -> None:
-        """Remove it, and those that nobody came back for."""
+        """Remove this checkpoint and abandoned ones."""
         with suppress(OSError):
             self._path.unlink(missing_ok=True)
             for other in self._path.parent.glob("*.checkpoint"):

@@ -1,4 +1,4 @@
-"""Checks of what a neural method is given, each with one line that names the field.
+"""Validation of the arguments of neural methods. Each error is one line that names the field.
 
 All raise a ``BadParameter`` (a ``ValueError``) before any work is done. Nothing here imports torch.
 """
@@ -59,7 +59,7 @@ def not_negative(field: str, value: float, most: float = math.inf) -> None:
         raise BadParameter(f"{field} must be a number of at least 0, got {value!r:.60}")
     if value > most:
         raise BadParameter(
-            f"{field} must be at most {most:g}, got {value!r:.60}: squares of more leave single precision"
+            f"{field} must be at most {most:g}, got {value!r:.60}: the square of a larger value overflows float32"
         )
 
 
@@ -72,7 +72,7 @@ def probability(field: str, value: float) -> None:
 def share(field: str, value: float, of: str) -> None:
     """Refuse what is no share of something: above 0, and 1 at most."""
     if not (_number(value) and 0 < value <= 1):
-        raise BadParameter(f"{field} is a share of {of} in (0, 1], got {value!r:.60}")
+        raise BadParameter(f"{field} must be a fraction of {of} in (0, 1], got {value!r:.60}")
 
 
 def yes_or_no(field: str, value: bool) -> None:
@@ -142,9 +142,7 @@ def finite(field: str, values: Tensor) -> None:
     bad = ~values.isfinite()
     if bool(bad.any()):
         index = ", ".join(str(int(i)) for i in bad.nonzero()[0])
-        raise RangeError(
-            f"{field}[{index}] = {values[bad][0].item()} is not finite: leave such rows out, or repair them"
-        )
+        raise RangeError(f"{field}[{index}] = {values[bad][0].item()} is not finite: remove or repair such rows")
 
 
 def same_batch(**fields: Tensor) -> None:

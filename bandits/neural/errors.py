@@ -1,14 +1,14 @@
-"""What can be wrong with a neural experiment, by name.
+"""Exceptions of neural experiments.
 
 BanditsError
 ├── BadParameter
 │   ├── ShapeError, RangeError      a tensor of the wrong shape, or beyond its range
-│   ├── ScheduleError               a noise schedule or a number of steps that cannot be
+│   ├── ScheduleError               an invalid noise schedule or number of steps
 │   ├── ConstraintError             a constraint that is not convex, or not understood
 │   ├── InfeasibleError             constraints that no point satisfies together
 │   ├── TokenError                  a text with tokens that a language model does not know, or too many
 │   ├── FeatureError                features that are not defined for the data
-│   ├── AdapterError                a pre-trained model that cannot be wired as asked
+│   ├── AdapterError                a pre-trained model that cannot be used as requested
 │   └── WeightsNotFound             no such folder of weights; nothing is ever downloaded unasked
 └── PlayError
     ├── OperatorError               an operator whose adjoint is not its adjoint
@@ -47,7 +47,7 @@ class RangeError(BadParameter):
 
 
 class ScheduleError(BadParameter):
-    """A noise schedule, or a number of steps, that cannot be."""
+    """An invalid noise schedule or number of steps."""
 
 
 class ConstraintError(BadParameter):
@@ -59,7 +59,7 @@ class InfeasibleError(BadParameter):
 
 
 class TokenError(BadParameter):
-    """A text with tokens that a language model does not know, or with more than it can read."""
+    """A text with tokens outside a language model's vocabulary, or longer than its context."""
 
 
 class FeatureError(BadParameter):
@@ -67,11 +67,11 @@ class FeatureError(BadParameter):
 
 
 class AdapterError(BadParameter):
-    """A pre-trained model that cannot be wired as asked."""
+    """A pre-trained model that cannot be used as requested."""
 
 
 class WeightsNotFound(BadParameter):
-    """There are no weights under that name, or others than expected."""
+    """The weights were not found, or differ from the expected ones."""
 
 
 class ProjectionError(PlayError):
@@ -79,7 +79,7 @@ class ProjectionError(PlayError):
 
 
 class OperatorError(PlayError):
-    """The adjoint of an operator is not its adjoint."""
+    """An operator failed the adjoint test."""
 
 
 class NumericalError(PlayError):

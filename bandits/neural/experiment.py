@@ -1,4 +1,4 @@
-"""Neural experiments as data: which trials to run, with how many seeds. Nothing here needs torch.
+"""Declaration of neural experiments: which trials to run, with how many seeds. Nothing here needs torch.
 
     NeuralExperiment(
         name="gaussian_ddim",
@@ -40,7 +40,20 @@ __all__ = ["NeuralExperiment", "Training", "TrainingCell", "TrialCell", "trial"]
 
 
 def trial(name: str, **parameters: Any) -> Spec:
-    """Declare a trial: ``trial("psld", operator="box")``."""
+    """Specify a neural trial by its registered name and parameters.
+
+    Args:
+        name: Registered name; ``bandits list trials`` shows all.
+        **parameters: Keyword arguments of the trial's constructor.
+
+    Returns:
+        A `Spec`, for `NeuralExperiment`. It holds no state, and making it does not import torch.
+
+    Example:
+        >>> from bandits import trial
+        >>> trial("gaussian_ddim", steps=20).label
+        'gaussian_ddim(steps=20)'
+    """
     return Spec("trial", name, parameters)
 
 
@@ -49,6 +62,7 @@ class NeuralExperiment:
     """A declared experiment with neural models: every trial runs every replication.
 
     Attributes:
+        kind: Always ``"neural"``; not an argument.
         name: Name of the experiment, in snake case. The run folder is named after it.
         trials: Trials, from `trial`.
         replications: Number of independent replications R of each trial.
@@ -62,6 +76,14 @@ class NeuralExperiment:
         pretrained: What ``--model`` runs instead: an experiment whose trials have the parameters ``model`` and
             ``weights``.
         on_pixels: The same for a pipeline without latents, such as ``DDPMPipeline``.
+
+    Example:
+        >>> from bandits import NeuralExperiment, trial
+        >>> experiment = NeuralExperiment(name="ddim_steps", trials=[trial("gaussian_ddim")], replications=64, seed=1)
+        >>> [spec.label for spec in experiment.sweep("gaussian_ddim.steps", [10, 20]).trials]
+        ['gaussian_ddim(steps=10)', 'gaussian_ddim(steps=20)']
+        >>> experiment.smoked().replications
+        2
     """
 
     kind: Literal["neural"] = field(default="neural", init=False)

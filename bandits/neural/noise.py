@@ -1,4 +1,4 @@
-"""Random numbers of a batch of samples, each from a generator of its own.
+"""Random streams for a batch of samples, with one generator per sample.
 
 Sample i of a run draws from a generator seeded by ``SeedSequence([seed, i])``, on the CPU, and the draw is then moved.
 What a sample gets depends on how often *it* drew before, never on which samples share its batch, nor on the device.

@@ -1,12 +1,12 @@
-"""KID and LPIPS of the pictures that a run kept: what a network that knows photographs makes of them.
+"""Perceptual image metrics, KID and LPIPS, for the images that a run kept.
 
-KID (Binkowski et al., ICLR 2018) asks whether pictures x are as natural as pictures y. It is 0 on average if they are:
+KID (Binkowski et al., ICLR 2018) asks whether images x are as natural as images y. It is 0 on average if they are:
 
     k(a, b) = (a . b / d + 1)^3   of their features,
     KID = mean over i != j of  k(x_i, x_j) + k(y_i, y_j) - k(x_i, y_j) - k(x_j, y_i)
 
-Picture i is never compared with its own counterpart, which a method has seen and which would make it look too good.
-LPIPS (Zhang et al., CVPR 2018) is the distance of a picture to its counterpart; the library torchmetrics has it.
+Image i is never compared with its own counterpart, which a method has seen and which would make it look too good.
+LPIPS (Zhang et al., CVPR 2018) is the distance of an image to its counterpart; the library torchmetrics has it.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
 __all__ = ["judge_pictures", "kid_parts"]
 
 MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensors of the trials, in this order
-FEWEST = 3  # pictures: without one of them, two must be left
+FEWEST = 3  # images: without one of them, two must be left
 AT_ONCE = 32
-SMALLEST = 64  # pixels on a side that AlexNet takes; smaller pictures are enlarged
+SMALLEST = 64  # pixels on a side that AlexNet takes; smaller images are enlarged
 USUAL = {  # networks that papers use: the package that has them, and their weights
     "lpips": ("torchvision", "https://download.pytorch.org/models/alexnet-owt-7be5be79.pth"),
     "inception": (
@@ -47,23 +47,23 @@ Images = NDArray[np.uint8]  # (n, 3, H, W)
 
 
 def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
-    """How the pictures of each trial compare with the real ones: one row per trial.
+    """How the images of each trial compare with the real ones: one row per trial.
 
     Args:
-        log: Of a run whose trials kept pictures, and what they should look like.
+        log: Of a run whose trials kept images, and what they should look like.
         judge: "lpips"; or, for KID, "inception" or an image model of transformers, as a folder or a name in the local
             cache of the hub.
 
     Returns:
-        Columns trial, metric ("lpips" or "kid"), mean, low, high (its 95 % interval over pictures) and pictures.
+        Columns trial, metric ("lpips" or "kid"), mean, low, high (its 95 % interval over images) and pictures.
 
     Raises:
-        NotLogged: No trial kept as many pictures as are needed.
+        NotLogged: No trial kept as many images as are needed.
         UsageError: A package or the weights of the network are missing.
     """
     import pandas as pd
 
-    need_torch("judging pictures")
+    need_torch("computing KID or LPIPS")
     compare = _lpips() if judge == "lpips" else _kid(_inception() if judge == "inception" else _features_of(judge))
     rows = []
     for facts in log.trials:
@@ -77,7 +77,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
         rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(both)))
     if not rows:
         raise NotLogged(
-            f"no trial of this run kept {FEWEST} pictures and their real counterparts: 'bandits run ... --keep 100' "
+            f"no trial of this run kept {FEWEST} images and their real counterparts: 'bandits run ... --keep 100' "
             "keeps those of 100 replications"
         )
     return pd.DataFrame(rows, columns=["trial", "metric", "mean", "low", "high", "pictures"])
@@ -101,7 +101,7 @@ def kid_parts(x: FloatArray, y: FloatArray) -> FloatArray:
 
 
 def _kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Images], FloatArray]:
-    """Each picture's part of KID. Real pictures are the same for many trials, and looked at once."""
+    """Each image's part of KID. Real images are the same for many trials, and looked at once."""
     known: dict[bytes, FloatArray] = {}
 
     def seen(images: Images) -> FloatArray:
@@ -118,7 +118,7 @@ def _kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Images],
 
 
 def _features_of(model: str) -> Callable[[Images], FloatArray]:
-    """Features by an image model of transformers: what it has for the whole picture."""
+    """Features by an image model of transformers: what it has for the whole image."""
     import torch
 
     from .errors import AdapterError
@@ -134,7 +134,7 @@ def _features_of(model: str) -> Callable[[Images], FloatArray]:
     def features(images: Images) -> FloatArray:
         output = network(**prepare(list(images), return_tensors="pt"))
         if getattr(output, "pooler_output", None) is None:
-            raise AdapterError(f"the model at '{model}' has no features of whole pictures: try facebook/dinov2-small")
+            raise AdapterError(f"the model at '{model}' has no pooled image features: try facebook/dinov2-small")
         pooled: FloatArray = output.pooler_output.flatten(1).numpy()
         return pooled
 
@@ -152,7 +152,7 @@ def _inception() -> Callable[[Images], FloatArray]:
 
 
 def _lpips() -> Callable[[Images, Images], FloatArray]:
-    """LPIPS of pictures and their counterparts, by AlexNet."""
+    """LPIPS of images and their counterparts, by AlexNet."""
     _weights_of("lpips")
     import torch
     from torch.nn.functional import interpolate
@@ -187,6 +187,6 @@ def _weights_of(judge: str) -> Path:
 
 
 def _levels(picture: NDArray[Any]) -> Images:
-    """A picture (C, H, W) in [-1, 1] with three colours in 256 levels, as networks expect photographs."""
+    """An image (C, H, W) in [-1, 1] with three colours in 256 levels, as networks expect photographs."""
     levels = np.clip(np.rint((picture + 1) * 127.5), 0, 255).astype(np.uint8)
     return np.broadcast_to(levels, (3, *levels.shape[1:]))

@@ -1,4 +1,4 @@
-"""The random numbers that torch, NumPy and Python draw for whoever names no generator: seeded, kept and put back.
+"""The global generators of torch, NumPy and Python: seed them, save their state and restore it.
 
 Trials, networks and data sets of users draw from them, as PEFT does for its adapters.
 """
@@ -18,7 +18,7 @@ __all__ = ["put_back", "randomness_kept", "seed_everything", "states"]
 
 
 def seed_everything(seed: int) -> None:
-    """Seed the common generators of torch (on all devices), NumPy and Python with a number below 2^64."""
+    """Seed the global generators of torch (on all devices), NumPy and Python with a number below 2^64."""
     if torch.accelerator.is_available():
         torch.manual_seed(seed)
     else:  # manual_seed would note a traceback for each kind of device, which takes longer than a small batch
@@ -48,7 +48,7 @@ def put_back(generators: Sequence[Tensor], text: str | None) -> None:
 
 @contextmanager
 def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[None]:
-    """Whoever draws or seeds inside changes no random number that comes after, on this device or the CPU.
+    """Isolate the global generators: draws and seeds inside change no later random number, on this device or the CPU.
 
     Args:
         device: Where inside draws.

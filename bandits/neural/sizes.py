@@ -1,4 +1,4 @@
-"""Which size of a neural experiment runs where: full size on a GPU, smoke size on a CPU, unless the user says else."""
+"""The default size of a neural experiment: full size on a GPU, smoke size on a CPU."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def sized(
         UsageError: The full size is asked for on a GPU, and there is none.
     """
     if smoke and full:
-        raise BadParameter("--smoke and --full both say which size to run: give one of them")
+        raise BadParameter("--smoke and --full cannot be combined: give one of them")
     wanted = max(TrialCell(spec, 0, 1).gpus for spec in pick(experiment).trials)
     on_cpu = wanted > 0 and device_for(settings, wanted) == "cpu"
     lacks = on_cpu and settings.device != "cpu"

@@ -64,9 +64,7 @@ class TrainingCell:
             UsageError: There is no such recipe or setting, or the seed is invalid.
         """
         if not isinstance(self.training, Training):
-            raise BadParameter(
-                f"what needs() returns must be a list of Training(recipe, seed, settings), got {self.training!r}"
-            )
+            raise BadParameter(f"needs() must return a list of Training(recipe, seed, settings), got {self.training!r}")
         checks.seed("the seed of a training", self.training.seed)
         changed(self.training.recipe, self.training.settings)
         return self
@@ -147,7 +145,7 @@ class TrialCell:
         except BanditsError as error:
             raise type(error)(f"trial {self.label} needs a model, but {error}") from error
         except (Exception, SystemExit) as error:
-            raise BadParameter(f"trial {self.label}: needs() breaks: {in_one_line(error)}") from error
+            raise BadParameter(f"trial {self.label}: needs() raised an error: {in_one_line(error)}") from error
 
     @property
     def gpus(self) -> float:
@@ -178,15 +176,15 @@ def properties_of(trial: Spec) -> dict[str, Any]:
     try:
         own = {name: getattr(built, name) for name in (*LISTS, *_OWN) if hasattr(target, name)}
     except Exception as error:
-        raise BadParameter(f"{where} what it says of itself breaks: {in_one_line(error)}") from error
+        raise BadParameter(f"{where} reading one of its attributes raised an error: {in_one_line(error)}") from error
     lists: dict[str, Any] = {name: _names(where, name, own.pop(name, ())) for name in LISTS}
     for name in ("pooled", "task"):
         if unknown := [parameter for parameter in lists[name] if parameter not in trial.parameters]:
             hint = did_you_mean(unknown[0], trial.parameters)
-            raise BadParameter(f"{where} {name} names '{unknown[0]}', which is no parameter of it.{hint}")
+            raise BadParameter(f"{where} {name} names '{unknown[0]}', which is not one of its parameters.{hint}")
     for first, second in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
         if both := set(lists[first]) & set(lists[second]):
-            raise BadParameter(f"{where} '{min(both)}' stands in {first} and in {second}: leave it in one of them")
+            raise BadParameter(f"{where} '{min(both)}' is in both {first} and {second}: remove it from one of them")
     for name in ("items", "networks"):
         if own.get(name) is not None:
             checks.at_least(f"{where} {name}", own[name], 1)

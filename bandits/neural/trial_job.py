@@ -192,7 +192,7 @@ class TrialJob(Job):
         used, here = _by_digest(then["weights"]), _by_digest(now.facts["weights"])
         if not here.keys() <= used.keys():  # other batches may have used more
             lacking = ", ".join(sorted(used[digest] for digest in used.keys() - here.keys()))
-            return Replayed(False, why=f"the weights here are others than those used then ({lacking})")
+            return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
         same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
         mine = pc.equal(now.rows["replication"], replication)
         rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
@@ -232,14 +232,16 @@ class TrialJob(Job):
                     raise
                 if size == 1 and not crowded:
                     why = in_one_line(error, 120)
-                    raise PlayError(f"replication {first}: one alone is too large: {why}") from error
+                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
             else:
                 yield batch
                 first, emptied = first + size, False
                 continue
             if not crowded:
                 _fits[job] = size // 2
-                notes.append(f"{self.label}: out of memory with {size} replications at once, goes on with {size // 2}")
+                notes.append(
+                    f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
+                )
             _free_memory()  # only now is the error gone, and with it what it held
             emptied = True
 

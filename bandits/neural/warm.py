@@ -1,4 +1,4 @@
-"""What every worker process of a neural run needs, imported once: torch alone takes each of them three seconds."""
+"""Imports that the workers of a neural run preload once: torch alone would take each of them three seconds."""
 
 from __future__ import annotations
 

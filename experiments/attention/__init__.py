@@ -1,1 +1,4 @@
-"""Attention as a learner: what a layer makes of the examples in its context."""
+"""In-context learning: trials and experiments on how softmax and linear attention use the examples in their context.
+
+The methods are in `bandits.neural.methods.attention`.
+"""

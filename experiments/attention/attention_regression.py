@@ -1,4 +1,4 @@
-"""Trial: regression from examples in a context, on low-rank functions and on real patients."""
+"""Trial: in-context regression, on low-rank functions and on the diabetes data set."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _ASKED = 500  # new contexts to judge by
 
 @register_trial("attention_regression", source="Collins et al. (2024), Section 4; the real data are this project's own")
 class AttentionRegression:
-    """Trains attention on many contexts, and logs the share of variance that it leaves unexplained in new ones.
+    """In-context regression with attention: logs the share of unexplained variance in new contexts.
 
     Args:
         method: "softmax" or "linear" attention; "gpt2", a GPT-2 with two small blocks, which needs 1000 steps;
@@ -58,7 +58,7 @@ class AttentionRegression:
     ) -> None:
         checks.choice("method", method, METHODS)
         checks.choice("data", data, (*_SLOPES, "diabetes"))
-        checks.whole("examples", examples, 2, 299, "299 patients are known beside the one who is asked about")
+        checks.whole("examples", examples, 2, 299, "there are 299 training patients besides the query")
         checks.whole("d", d, 3, 100)
         checks.not_negative("noise_std", noise_std, 1000)
         checks.at_least("contexts", contexts, 1)

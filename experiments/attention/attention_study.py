@@ -1,4 +1,4 @@
-"""Does softmax attention adapt its window to the functions in its context? (Collins et al. 2024).
+"""In-context learning: softmax attention adapts its window to the functions in its context (Collins et al. 2024).
 
 The window is learnt for affine functions of several slopes, noises and lengths of the context. In theory only n L^2 /
 sigma^2 matters, the "signal" (`window_theory`). The control is the best window for one signal, used for all: where the
@@ -13,7 +13,7 @@ _STEEP = (0.5, 1.0, 2.0, 4.0, 8.0)
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="attention_window",
-        summary="Softmax attention learns the best window for its functions, whatever their slope and noise.",
+        summary="In-context learning: softmax attention learns the best window for any slope and noise.",
         claim="The steeper the functions and the less noise, the narrower is the window that softmax attention learns "
         "(Collins et al. 2024).",
         trials=[

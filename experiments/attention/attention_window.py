@@ -21,14 +21,15 @@ _FIXED: dict[str, Any] = {"examples": 100, "lipschitz": 2.0, "noise_std": 1.0}
 
 @register_trial("attention_window", source="Collins et al. (2024); the closed form is this project's own")
 class AttentionWindow:
-    """Learns the window kappa on affine functions on the sphere, and logs its excess error over the best window.
+    """In-context learning of affine functions: logs the excess error of the learnt attention window kappa.
 
-    `window_theory` finds the best window; it is exact for many examples. With few examples, a learnt window can be
-    slightly better: then the ``excess_error`` is below 0.
+    Inputs lie on the sphere, and the error is relative to the best window. `window_theory` finds the best window; it is
+    exact for many examples. With few examples, a learnt window can be slightly better: then the ``excess_error`` is
+    below 0.
 
     Args:
         method: "learnt"; or "fixed", the best window for L = 2, sigma = 1 and n = 100, whatever the functions are.
-        lipschitz: How steep the functions are, L.
+        lipschitz: Lipschitz constant (slope) of the functions, L.
         noise_std: Standard deviation of the label noise, sigma.
         examples: Examples in a context, n.
         d: Dimension.
@@ -58,7 +59,7 @@ class AttentionWindow:
         for field, value in {"lipschitz": lipschitz, "noise_std": noise_std}.items():
             checks.positive(field, value)
             checks.not_negative(field, value, 1000)
-        checks.at_least("examples", examples, 2, "one example is the answer whatever the window")
+        checks.at_least("examples", examples, 2, "with one example the window has no effect")
         checks.whole("d", d, 2, 100)
         checks.at_least("contexts", contexts, 1)
         checks.at_least("steps", steps, 1)

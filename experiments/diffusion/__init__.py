@@ -1,4 +1,5 @@
-"""Inverse problems and constrained sampling with diffusion models: methods, and the experiments that compare them.
+"""Diffusion models: trials and experiments on inverse problems, image editing, stylisation and constrained sampling.
 
-Files that register a trial or an experiment import torch inside functions only; the others are ordinary modules.
+The folder also holds their tuned parameters, and registers the training recipes. The methods are in
+`bandits.neural.methods.diffusion`. Files here import torch inside functions only.
 """

@@ -1,4 +1,4 @@
-"""Draws digits by plain DDIM with a noise predictor on pixels. Guided samplers build on it, and benchmarks time it.
+"""Unconditional DDIM sampling of digits in pixel space. Guided samplers build on it, and benchmarks time it.
 
 `bandits bench --neural` plays it in batches and one replication at a time.
 """
@@ -23,7 +23,7 @@ _STEPS = {name: SETTINGS[name]["steps"] for name in ("unet_eps", "pix_eps")}  # 
 
 @register_trial("digit_ddim", source="Song et al. (2021), Eq. 12")
 class DigitDDIM:
-    """Draw one digit of 8 x 8 pixels per replication, by DDIM with a network.
+    """DDIM sampling with a trained noise predictor: one digit of 8 x 8 pixels per replication.
 
     Args:
         network: unet_eps (convolutional) or pix_eps (a perceptron).

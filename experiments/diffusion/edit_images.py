@@ -1,4 +1,4 @@
-"""Edits digits of MNIST with a rectified flow. The trial trains its own networks.
+"""Image editing on MNIST with a rectified flow. The trial trains its own networks.
 
 Nothing here imports torch until a trial runs.
 """
@@ -31,9 +31,9 @@ _COUNTS = {  # images of each part that an edit starts from
 
 @register_trial("edit_mnist", source="Rout et al. (ICLR 2025), in small")
 class EditMnist(Edit):
-    """Edit digits of MNIST, 32 x 32 pixels, with a class-conditional rectified flow on latents of 4 x 8 x 8.
+    """Image editing by inversion of a class-conditional rectified flow, on MNIST digits.
 
-    Replication r uses image r of ``part``.
+    Images have 32 x 32 pixels, and latents are 4 x 8 x 8. Replication r uses image r of ``part``.
 
     Args:
         method: copy, nearest, sdedit, ode_inversion, ddim_inversion, bdia, null_text (only for the edit "digit": it
@@ -69,9 +69,11 @@ class EditMnist(Edit):
         choice("part", part, tuple(_COUNTS))
         choice("edit", edit, tuple(_COUNTS[part]))
         if method == "null_text" and edit != "digit":
-            raise ValueError(f"null_text must know what the image shows: edit must be 'digit' with it, got {edit!r}")
+            raise ValueError(
+                f"null_text needs the class of the source image: edit must be 'digit' with it, got {edit!r}"
+            )
         if method in ("copy", "nearest") and edit == "round trip":
-            raise ValueError(f"{method} inverts nothing: edit must be 'digit' or 'strokes' with it")
+            raise ValueError(f"{method} does no inversion: edit must be 'digit' or 'strokes' with it, got {edit!r}")
         at_least("model_seed", model_seed, 0)
         share("training", training, "the recipes' steps")
         choice("precision", precision, ("float32", "float64"))

@@ -1,4 +1,4 @@
-"""Edits photographs by a prompt, with a pre-trained pipeline of Flux or Stable Diffusion 3.
+"""Text-guided editing of photographs with a pre-trained Flux or Stable Diffusion 3 pipeline.
 
 Nothing here imports torch until a trial is checked or runs.
 """
@@ -22,10 +22,10 @@ __all__ = ["EditPhotographs"]
 
 @register_trial("edit_photographs", source="Rout et al. (ICLR 2025)")
 class EditPhotographs(ShowsPhotographs, Edit):
-    """Edit photographs with a pre-trained pipeline of Flux or Stable Diffusion 3, given by ``--model``.
+    """Text-guided image editing with a pre-trained Flux or Stable Diffusion 3 pipeline, given by ``--model``.
 
     Replication r uses image r of ten that come with scikit-learn and scikit-image, or of ``--images``. ``similarity``
-    measures how much of it is kept. No metric tells whether the result fits the prompt: look at the pictures.
+    measures how much of it is kept. No metric tells whether the result fits the prompt: look at the images.
 
     Args:
         method: copy, sdedit, ode_inversion, ddim_inversion, bdia or rf_inversion.
@@ -74,7 +74,7 @@ class EditPhotographs(ShowsPhotographs, Edit):
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
             text(name, value)
         if not model:
-            raise ValueError("model is the folder of a Flux or Stable Diffusion 3 pipeline: give it with --model")
+            raise ValueError("model is required: give the folder of a Flux or Stable Diffusion 3 pipeline with --model")
         self.prompt, self.model, self.weights = prompt, model, weights
         self._show(images, images_digest)
         self.size, self.guidance, self.dtype = size, guidance, dtype

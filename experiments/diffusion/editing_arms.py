@@ -1,4 +1,4 @@
-"""What `rf_inversion` compares on MNIST: methods, twelve candidates for the parameters of each, and what was chosen.
+"""The methods that `rf_inversion` compares on MNIST, with twelve hyperparameter candidates each and the chosen ones.
 
 Guidance is among the candidates of every method: it decides more than the choice of a method does. `editing_tuning`
 tries them on validation images. Steps are such that all methods call the network about equally often: a method that

@@ -1,6 +1,6 @@
-"""Parameters that `editing_tuning` chose on validation images; the best edit_score there stands beside each.
+"""Hyperparameters that `editing_tuning` chose on validation images, each with its edit_score there.
 
-From 48 images, network 0 and 24 calls (float32 on a CPU): the best of twelve, and so too good by a little.
+From 48 images, network 0 and 24 calls (float32 on a CPU): the best of twelve, so the scores are slightly optimistic.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What trials of editing share: methods and their parameters.
+"""Base class of the image-editing trials: methods and their parameters.
 
 Nothing here imports torch until a trial runs.
 """
@@ -52,7 +52,7 @@ class Edit:
                 raise ValueError(f"{method} takes no option '{name}': it takes {known}")
             _check_option(name, value)
         if self.options.get("stop", 1.0) < self.options.get("start", 0.0):
-            raise ValueError("stop must be at least start: the pull acts between them")
+            raise ValueError("stop must be at least start: the controller acts between them")
 
     @property
     def control(self) -> bool:

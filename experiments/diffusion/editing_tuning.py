@@ -1,4 +1,4 @@
-"""Parameters for the methods of `rf_inversion`, chosen on validation images: twelve candidates for every method.
+"""Hyperparameter tuning for `rf_inversion`: twelve candidates per method, on validation images.
 
 The candidate of the best edit_score is what that study calls tuned. Test images are used only to check that every
 network is good enough:
@@ -6,7 +6,7 @@ network is good enough:
     bandits run editing_tuning --full --out results/tuning
     bandits show results/tuning --best edit_score --for-each edit,method
 
-What was chosen stands in `editing_parameters`. The smoke size tries the machinery: networks of a hundredth of the
+The chosen values are in `editing_parameters`. The smoke size tries the machinery: networks of a hundredth of the
 training, two images, nine calls of the network.
 """
 
@@ -32,7 +32,7 @@ def trials(calls: int, training: float = 1.0) -> list[Spec]:
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="editing_tuning",
-        summary="Parameters for the methods of rf_inversion, chosen on validation images: twelve candidates each.",
+        summary="Hyperparameter tuning for rf_inversion: twelve candidates per method, on validation images.",
         trials=trials(TUNED_CALLS),
         replications=48,
         seed=9,

@@ -1,4 +1,4 @@
-"""RB-Modulation on coloured MNIST beside its controls: digits drawn in the colours of a reference.
+"""Stylisation by RB-Modulation and its baselines on coloured MNIST: digits in the colours of a reference.
 
 The paper's claim: if a cost on the final image steers the reverse process, the result has the reference's style and
 still fits the prompt (Rout et al., ICLR 2025).
@@ -7,7 +7,7 @@ A reference shows another digit than the one asked for. Methods see features of 
 the judges of style and digit are networks that they never see. "none" ignores the reference, and "guidance" is the
 gradient of the same cost taken through the model, as DPS has it. Every method had six candidates for its parameters.
 
-What came out with one network and 150 images (``bandits run rb_modulation --smoke --replications 150``; 95 % intervals
+Results: one network and 150 images (``bandits run rb_modulation --smoke --replications 150``; 95 % intervals
 over images; of other networks it says nothing):
 
                             in style               digit asked for        both                   colour_error
@@ -87,12 +87,12 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="rb_modulation",
         pretrained=PHOTOGRAPHS,
-        summary="RB-Modulation and gradient guidance on coloured MNIST: a digit in the style of a reference.",
+        summary="Stylisation from a reference image: RB-Modulation against gradient guidance on coloured MNIST.",
         trials=[spec for seed in range(3) for spec in variants(seed)],
         replications=500,  # each test image once
         seed=10,
-        claim="Control of the image that a diffusion ends at brings more of a reference's style than guidance by "
-        "gradients does (Rout et al., ICLR 2025).",
+        claim="Optimal control with a cost on the final image transfers more of a reference's style than gradient "
+        "guidance does (Rout et al., ICLR 2025).",
         about=[variant("proximal")],
         against=[variant("guidance")],
         smoke={"replications": 24, "trials": variants(0)},

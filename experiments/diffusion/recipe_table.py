@@ -1,4 +1,4 @@
-"""Registers the recipes beside this file, with the values that their settings may have; no torch is needed."""
+"""Registers the training recipes of the small diffusion models and checks their settings, without torch."""
 
 from __future__ import annotations
 
@@ -48,7 +48,9 @@ def _one_of(*known: str) -> Callable[[str, Any], None]:
 def _decay(field: str, value: Any) -> None:
     checks.probability(field, value)
     if value == 1:
-        raise BadParameter(f"{field} must lie below 1, got {value!r}: the average would never leave the start")
+        raise BadParameter(
+            f"{field} must be below 1, got {value!r}: the moving average would stay at the initial weights"
+        )
 
 
 def _series(field: str, value: Any) -> None:
@@ -76,21 +78,21 @@ _CHECKS: Mapping[str, Callable[[str, Any], None]] = {
 
 _SUMMARIES = {
     "ae16": "Autoencoder of two perceptrons, 16 latents, on digits.",
-    "vae16": "The same with a Gaussian posterior.",
+    "vae16": "Variational autoencoder of two perceptrons, 16 latents, on digits.",
     "lat_eps": "Noise predictor on the latents that ae16 gives digits.",
     "pix_eps": "Noise predictor on the pixels of digits, a perceptron.",
     "unet_eps": "Noise predictor on the pixels of digits, a convolutional network.",
     "ts_eps": "Noise predictor on windows of a real series, a perceptron.",
     "ts_conv": "Noise predictor on windows of a real series, a convolutional network.",
-    "digit_classifier": "Says which digit an image of 8 x 8 pixels shows.",
+    "digit_classifier": "Digit classifier for images of 8 x 8 pixels.",
     "mnist_codec": "Convolutional autoencoder, 4 x 8 x 8 latents, on MNIST.",
     "mnist_latent": "Noise predictor on the latents that mnist_codec gives MNIST.",
     "mnist_pixel": "Noise predictor on the pixels of MNIST.",
-    "mnist_flow": "Rectified flow on the latents of MNIST, told the class.",
-    "prompted_flow": "Rectified flow of coloured MNIST, told the digit and shown a reference.",
-    "mnist_classifier": "Says which digit an image of MNIST shows.",
-    "painted_classifier": "Says which digit an image of coloured MNIST shows.",
-    "style_classifier": "Says which colours an image of coloured MNIST has.",
+    "mnist_flow": "Class-conditional rectified flow on the latents of MNIST.",
+    "prompted_flow": "Rectified flow of coloured MNIST, conditioned on the digit and a reference image.",
+    "mnist_classifier": "Digit classifier for MNIST.",
+    "painted_classifier": "Digit classifier for coloured MNIST.",
+    "style_classifier": "Style (colour) classifier for coloured MNIST.",
 }
 
 for _name, _settings in SETTINGS.items():

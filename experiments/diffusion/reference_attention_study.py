@@ -1,4 +1,4 @@
-"""Attention feature aggregation on coloured MNIST beside its controls: does less of a reference's content leak?
+"""Content leakage in stylisation: attention feature aggregation and its baselines on coloured MNIST.
 
 Where a network attends to prompt and reference in one row of tokens ("concat"), the reference's content comes along
 with its style. Attention feature aggregation (AFA) averages attentions to the prompt, to the reference and to both. The
@@ -9,7 +9,7 @@ reference, as for Stable Cascade. So the digit of a reference can leak; it is al
 Every method had eight candidates for its parameters. Guidance is by the digit alone, with the reference in the empty
 prompt, too. The last two rows follow the authors: no reference there, and a weight of 3.
 
-What came out with three networks and 150 images (``bandits run reference_attention --full --replications 150``; 95 %
+Results: three networks and 150 images (``bandits run reference_attention --full --replications 150``; 95 %
 intervals over images and networks):
 
                       leaked               in style             digit asked for      both                 colour_error
@@ -85,7 +85,7 @@ def variants(seed: int) -> list[Spec]:
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="reference_attention",
-        summary="Attention feature aggregation on coloured MNIST: does less of a reference's content leak?",
+        summary="Content leakage in stylisation: attention feature aggregation (AFA) on coloured MNIST.",
         trials=[spec for seed in range(3) for spec in variants(seed)],
         replications=500,  # each test image once
         seed=10,

@@ -1,4 +1,4 @@
-"""Draws a digit in the colours of a reference image, with a network that attends to the reference.
+"""Stylisation of digits with a network that attends to the reference image.
 
 Nothing here imports torch until a trial runs.
 """
@@ -32,10 +32,10 @@ METHODS: Mapping[str, tuple[str, str]] = {  # how the network attends to the ref
 
 @register_trial("reference_mnist", source="Rout et al. (ICLR 2025), in small")
 class ReferenceMnist(StyleMnist):
-    """Draw a digit in the style of a reference, as `style_mnist` does, with a network that can attend to the reference.
+    """Stylisation and content leakage on coloured MNIST, with a network that attends to the reference image.
 
-    In training, each image was its own reference, as in Stable Cascade. So the digit of a reference can leak, and
-    not only its colours. The trial measures both.
+    The task is that of `style_mnist`. In training, each image was its own reference, as in Stable Cascade. So the digit
+    of a reference can leak, and not only its colours. The trial measures both.
 
     Args:
         method: none (no reference); concat (one attention to the tokens of image, digit and reference); afa (attention

@@ -1,4 +1,4 @@
-"""What `psld` and `stsl` compare on MNIST: methods, ten candidates for the parameters of each, and what was chosen.
+"""The methods that `psld` and `stsl` compare on MNIST, with ten hyperparameter candidates each and the chosen ones.
 
 The noise of the sampler, ``eta_d``, is among the candidates of every method that has it: with 1 instead of 0 latent DPS
 gains more than most differences between methods. `restoration_tuning` tries them on validation images. Steps are such

@@ -1,7 +1,7 @@
-"""Parameters that `restoration_tuning` chose on validation images; the best PSNR there, in dB, stands beside each.
+"""Hyperparameters that `restoration_tuning` chose on validation images, each with its PSNR there, in dB.
 
-From 10 images and network 0 (float32 on a CPU): the best of ten, and so too good by a little. Near candidates are
-not told apart by so few images.
+From 10 images and network 0 (float32 on a CPU): the best of ten, so the scores are slightly optimistic. So few images
+cannot distinguish similar candidates.
 """
 
 from __future__ import annotations

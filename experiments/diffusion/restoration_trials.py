@@ -114,14 +114,14 @@ def _check_option(method: str, name: str, value: Any) -> None:
 
 @register_trial("restore_mixture", source="derived: the posterior is known in closed form")
 class RestoreMixture(Restore):
-    """Restore images drawn from a mixture of Gaussians, with its exact score, and compare with the exact posterior.
+    """Inverse problems on a Gaussian mixture with its exact score: samples are compared with the exact posterior.
 
     Images of 8 x 8 pixels are sums of the first 8 cosines, weighted by latents from a mixture of 4 Gaussians. Methods
     on latents and on pixels have the same posterior. The method "exact" draws from it, so its errors are the floor.
 
     Args:
         method: Name of the method.
-        operator: How images are degraded.
+        operator: Measurement operator, which degrades the images.
         sigma_y: Standard deviation of the measurement noise.
         steps: Steps of the sampler.
         options: More parameters of the method, such as ``{"omega": 0.5}``.

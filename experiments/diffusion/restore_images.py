@@ -25,7 +25,7 @@ __all__ = ["RestoreDigits", "RestoreMnist"]
 
 @dataclass(frozen=True)
 class Images:
-    """A data set, and the recipes of the networks that know it.
+    """A data set, and the recipes of the networks that are trained on it.
 
     Attributes:
         data: Its name in `bandits.neural.methods.diffusion.models.data`.
@@ -48,7 +48,7 @@ class RestoreImages(Restore):
 
     Args:
         method: Name of the method.
-        operator: How images are degraded.
+        operator: Measurement operator, which degrades the images.
         sigma_y: Standard deviation of the noise of the measurement.
         steps: Steps of the sampler.
         options: More parameters of the method, such as ``{"omega": 0.5}``.
@@ -75,7 +75,7 @@ class RestoreImages(Restore):
     ) -> None:
         super().__init__(method, operator, sigma_y, steps, options)
         if part not in tuple(self.images.counts):
-            raise ValueError(f"part is 'test' or 'validation', not {part!r}")
+            raise ValueError(f"part must be 'test' or 'validation', got {part!r}")
         at_least("model_seed", model_seed, 0)
         share("training", training, "the recipes' steps")
         self.part, self.model_seed, self.training = part, model_seed, training
@@ -144,13 +144,13 @@ class RestoreImages(Restore):
 
 @register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small")
 class RestoreDigits(RestoreImages):
-    """Restore scikit-learn's digits, 8 x 8 pixels, with perceptrons: the fast size, for tests and first tries.
+    """Inverse problems on scikit-learn's 8 x 8 digits, with perceptrons: fast, for tests and first tries.
 
     Replication r uses image r of ``part``.
 
     Args:
         method: Name of the method.
-        operator: How images are degraded.
+        operator: Measurement operator, which degrades the images.
         sigma_y: Standard deviation of the measurement noise.
         steps: Steps of the sampler.
         options: More parameters of the method, such as ``{"omega": 0.5}``.
@@ -181,13 +181,13 @@ class RestoreDigits(RestoreImages):
 
 @register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small")
 class RestoreMnist(RestoreImages):
-    """Restore digits of MNIST, 32 x 32 pixels, with convolutional networks and latents of 4 x 8 x 8.
+    """Inverse problems on MNIST, 32 x 32 pixels, with convolutional networks and latents of 4 x 8 x 8.
 
     Replication r uses image r of ``part``.
 
     Args:
         method: Name of the method.
-        operator: How images are degraded; "pool" is fourfold super-resolution.
+        operator: Measurement operator, which degrades the images; "pool" is fourfold super-resolution.
         sigma_y: Standard deviation of the measurement noise.
         steps: Steps of the sampler.
         options: More parameters of the method, such as ``{"omega": 0.5}``.

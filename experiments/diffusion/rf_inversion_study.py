@@ -1,10 +1,10 @@
-"""RF-Inversion on MNIST beside its controls: does a pull towards the image improve edits (Rout et al., ICLR 2025)?
+"""Image editing with rectified flows: RF-Inversion and its baselines on MNIST (Rout et al., ICLR 2025).
 
 Edits make an 8 of a 3, a 7 of a 1 and a 4 of a 9, or a digit of a rough painting of it. All methods use one flow, which
 is told the digit, make about as many calls of it, and have parameters chosen from twelve candidates on validation
 images (`editing_tuning`). "published" has the pulls of the authors (gamma 0.5, and eta 0.9 for a quarter of the steps).
 
-What came out with one network, 154 images and 24 calls (``bandits run rf_inversion --smoke --replications 154``;
+Results: one network, 154 images and 24 calls (``bandits run rf_inversion --smoke --replications 154``;
 edit_score with 95 % intervals over images; of other networks it says nothing):
 
                                    digit                    strokes
@@ -22,10 +22,10 @@ edit_score with 95 % intervals over images; of other networks it says nothing):
 
 "no pull" is RF-Inversion with gamma = eta = 0: the image is inverted to pure noise and comes back by the network alone.
 With the pull towards the image, edits of strokes are better, image by image by 0.035 [0.029, 0.040]. Those of digits
-gain 0.03 [0.00, 0.06], which is not separated from nothing. So the claim holds here in part. But inverting only part of
+gain 0.03 [0.00, 0.06], which is not significant. So the claim holds here in part. But inverting only part of
 the way (70 % was best) does nearly as well without a pull: RF-Inversion minus "ODE inversion" is -0.01 [-0.04, 0.02]
-and 0.015 [0.006, 0.024], and it is not separated from DDIM inversion. Validation images chose gamma = 0, no pull
-towards fresh noise, for the ODE. Looking up the nearest real digit is as good as the best method.
+and 0.015 [0.006, 0.024], and it is not significantly different from DDIM inversion. Validation images chose gamma = 0,
+no pull towards fresh noise, for the ODE. Looking up the nearest real digit is as good as the best method.
 
 With 12 and 48 calls (24 images) no method gains or loses more than its interval, but for the SDE, which needs steps.
 Null-text inversion spends most of its calls on fitting its empty prompts, and has few steps left.
@@ -86,7 +86,7 @@ def on_a_pipeline(steps: int) -> list[Spec]:
 
 PHOTOGRAPHS = NeuralExperiment(
     name="rf_inversion",
-    summary="RF-Inversion, SDEdit and plain inversion on photographs, by a prompt and a pre-trained pipeline.",
+    summary="Text-guided editing of photographs: RF-Inversion, SDEdit and plain inversion, on a pre-trained pipeline.",
     trials=on_a_pipeline(steps=28),
     replications=10,  # each photograph once
     seed=8,
@@ -98,7 +98,7 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="rf_inversion",
         pretrained=PHOTOGRAPHS,
-        summary="RF-Inversion, SDEdit and other inversions on edits of MNIST: quality against calls of the network.",
+        summary="Image editing on MNIST: RF-Inversion, SDEdit and other inversions, by number of network evaluations.",
         trials=[spec for seed in range(3) for spec in variants(seed, *CALLS)],
         replications=500,
         seed=8,

@@ -1,4 +1,4 @@
-"""Draws a digit in the colours of a reference image. The trial trains its own networks.
+"""Stylisation of digits in the colours of a reference image. The trial trains its own networks.
 
 Nothing here imports torch until a trial runs.
 """
@@ -34,11 +34,11 @@ _COUNTS = {"test": 500, "validation": 300}
 
 @register_trial("style_mnist", source="Rout et al. (ICLR 2025), in small")
 class StyleMnist:
-    """Draw a digit of coloured MNIST, 3 x 32 x 32 pixels, in the style of a reference that shows another digit.
+    """Stylisation on coloured MNIST: generates a digit in the style of a reference that shows another digit.
 
-    A style is one of five pairs of colours. Replication r uses image r of ``part`` as the reference. A method sees only
-    the reference's features, from a network that classifies styles. Other networks, which no method sees, judge the
-    result.
+    Images are 3 x 32 x 32. A style is one of five pairs of colours. Replication r uses image r of ``part`` as the
+    reference. A method sees only the reference's features, from a network that classifies styles. Other networks, which
+    no method sees, judge the result.
 
     Args:
         method: none (ignores the reference); copy (returns the reference); guidance (uses the gradient of the feature

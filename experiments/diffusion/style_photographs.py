@@ -1,4 +1,4 @@
-"""Draws a prompt in the style of photographs with a pre-trained Stable Cascade: the set-up of RB-Modulation's authors.
+"""Stylised text-to-image generation with a pre-trained Stable Cascade: the set-up of RB-Modulation's authors.
 
 Steps, weights and optimiser are those with which a public demo [1] calls the authors' code [2].
 
@@ -29,11 +29,11 @@ __all__ = ["StylePhotographs"]
 
 @register_trial("style_photographs", source="Rout et al. (ICLR 2025)")
 class StylePhotographs(ShowsPhotographs):
-    """Draw a prompt in the style of a reference, with a pre-trained pipeline of Stable Cascade, given by ``--model``.
+    """Text-to-image generation in the style of a reference, with a pre-trained Stable Cascade (``--model``).
 
     Replication r uses image r of ``--images`` as the reference, or of ten photographs that come with scikit-learn and
     scikit-image. ``style_similarity`` is the cosine between the style features of both images. The control raises these
-    very features, so it says little about the control: look at the pictures.
+    very features, so it says little about the control: look at the images.
 
     The features are those of CSD if its checkpoint lies in the folder of the pipeline as ``csd.pth``, as in the
     authors' code. Otherwise the pipeline's own image encoder makes them. Where the authors' code describes a preview of
@@ -89,7 +89,7 @@ class StylePhotographs(ShowsPhotographs):
             text(name, value)
         self.options = checked_options(method, options, ReferenceMnist.takes[method])
         if not model:
-            raise ValueError("model is the folder of a Stable Cascade pipeline: give it with --model")
+            raise ValueError("model is required: give the folder of a Stable Cascade pipeline with --model")
         self.method, self.prompt, self.steps = method, prompt, steps
         self.model, self.weights = model, weights
         self._show(images, images_digest)

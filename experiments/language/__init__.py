@@ -1,1 +1,4 @@
-"""Language models that find hidden words: methods, and the experiment that compares them."""
+"""Language models: trials and experiments on masked diffusion (MDLM, ADLM) and the perplexity of pre-trained models.
+
+The methods are in `bandits.neural.methods.language`.
+"""

@@ -1,4 +1,4 @@
-"""Does it help a masked diffusion language model to look for the important words first? (ADLM, Rout et al. 2025).
+"""Anchored diffusion language model (ADLM): masked diffusion that predicts important tokens first (Rout et al. 2025).
 
 `anchored_tables` counts instead of learning, and shows what the paper proves: where one word decides the rest, a model
 that looks at this word alone needs fewer texts. `language_model` asks whether networks gain from it, too, on a made-up
@@ -47,7 +47,7 @@ _SMOKE = _networks(words=12, steps=120, texts=48, lr=5e-3)  # a smaller language
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="adlm",
-        summary="Masked diffusion of text that looks for the important words first, beside its controls.",
+        summary="Anchored diffusion language model (ADLM) against MDLM and controls, on a synthetic language.",
         claim="A language model that first finds the words that decide the rest predicts new texts better (Rout et al. "
         "2025).",
         trials=[*_TABLES, *_FULL],

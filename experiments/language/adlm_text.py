@@ -1,11 +1,12 @@
-"""Does it help to look for rare letters first? ADLM and its controls on real text (Rout et al. 2025).
+"""Anchored diffusion language model (ADLM) and its controls on real text, rare letters as anchors (Rout et al. 2025).
 
 Networks read 12 characters at a time of Python's language reference. One that predicts no better than counts of pairs
 of letters has not learnt to use the context, and is not compared. Two fifths of the reference occur in it twice, so
 networks have seen some of the test texts in training.
 
-What came out of three runs of the quick size (1200 steps; nats per character, with 95 % intervals). No effect
-of anchors shows: ADLM and the same networks without them differ by 0.00 [-0.02, 0.03].
+Results: three runs of the quick size (1200 steps; negative log-likelihood, logged as ``surprise``, in nats per
+character, with 95 % intervals). No effect of anchors shows: ADLM and the same networks without them differ by 0.00
+[-0.02, 0.03].
 
                               surprise              better than pairs by
     ADLM, gamma = 0.003       2.29 [2.22, 2.36]     0.18 [0.11, 0.25]
@@ -51,7 +52,7 @@ def _networks(**size: float) -> list[Spec]:
 def _study(name: str, full: Sequence[Spec], small: Sequence[Spec], tried: int, **more: Any) -> NeuralExperiment:
     return NeuralExperiment(
         name=name,
-        summary="Masked diffusion of real text that looks for rare letters first, beside its controls.",
+        summary="Anchored diffusion language model (ADLM) against MDLM and controls, on real text.",
         claim="A language model that first finds the rare tokens predicts new texts better (Rout et al. 2025).",
         trials=full,
         about=full[:1],

@@ -1,4 +1,4 @@
-"""Trials: small language models that predict hidden tokens, and tables of token counts."""
+"""Trials: small masked diffusion and autoregressive language models, and tables of token counts."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _JUDGED_BY = 480  # texts
 
 @register_trial("language_model", source="Rout et al. (2025); MDLM: Sahoo et al. (2024)")
 class LanguageModel:
-    """Trains a small language model and logs ``surprise``, its log loss on new texts in nats per token.
+    """Masked diffusion (MDLM, ADLM) or autoregressive language model: logs the test negative log-likelihood.
 
-    For an autoregressive model this is exact. For the others it is an upper bound (NELBO). If a network does not use
-    the context, its ``surprise`` is NaN. It uses the context if it predicts better than token frequencies and, in the
-    manual, than counts of pairs of neighbours.
+    The metric is ``surprise``, in nats per token. For an autoregressive model it is exact. For the others it is an
+    upper bound (NELBO). If a network does not use the context, its ``surprise`` is NaN. It uses the context if it
+    predicts better than token frequencies and, in the manual, than counts of pairs of neighbours.
 
     Args:
         method: "mdlm", one network; "two_stage", with a second network that reads the logits of the first; "adlm",
@@ -100,8 +100,8 @@ class LanguageModel:
         self.data = "own" if text or model else data
         if anchors == "deciding" and self.data != "rare_word":
             raise ValueError(
-                "anchors are 'deciding' only in the made-up language: take data='rare_word', or 'rare'. For your own "
-                "text, run adlm_text, or adlm with --model"
+                "anchors='deciding' needs the synthetic language: use data='rare_word', or anchors='rare'. For your "
+                "own text, run adlm_text, or adlm with --model"
             )
         checks.whole("words", words, 2, 26, "each is a letter")
         checks.whole("length", length, 2, 4096)
@@ -169,8 +169,8 @@ class LanguageModel:
             surprise = torch.where(gain > 0, surprise, torch.nan)
         if self.data == "own" and bool(surprise.isnan().any()):
             warnings.warn(
-                "a network predicts no better than counts of pairs of tokens, so its surprise is not shown: "
-                f"let it learn for more than {self.steps} steps",
+                "a network predicts no better than counts of pairs of tokens, so its negative log-likelihood "
+                f"(surprise) is not shown: train it for more than {self.steps} steps",
                 stacklevel=2,
             )
         batch.log(self.steps, "surprise", surprise)
@@ -203,7 +203,7 @@ def _alone(texts: Tensor) -> Tensor:
 
 @register_trial("anchored_tables", source="Rout et al. (2025), Proposition 4.4")
 class AnchoredTables:
-    """Counts texts in which the first token decides the rest, and logs the excess log loss of the counts on new texts.
+    """Anchoring with count tables: excess negative log-likelihood where the first token decides the rest.
 
     Args:
         context: "anchor", counts given the first token alone; or "all", given all tokens before.

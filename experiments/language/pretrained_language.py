@@ -1,4 +1,4 @@
-"""Trial: how well a pre-trained language model predicts a text that it was not trained on."""
+"""Trial: negative log-likelihood and perplexity of a pre-trained language model on a held-out text."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _VIEWS = 8  # of each passage with other tokens hidden
 
 @register_trial("pretrained_language", source="NELBO of a masked language model: Sahoo et al. (2024)")
 class PretrainedLanguage:
-    """Logs a language model's log loss on passages of a text, in nats per character.
+    """Perplexity and negative log-likelihood of a pre-trained language model on passages of a text.
 
-    For models such as GPT-2 this is exact. For masked models such as BERT it is the upper bound of a diffusion that
-    uses them (NELBO). All models read the same characters, whatever their tokens. Line breaks and repeated blanks count
-    as one blank, because BERT sees no more. A model without capital letters has less to predict: give it, and all
-    models that you compare it with, a text without capitals.
+    The negative log-likelihood is in nats per character. For models such as GPT-2 it is exact. For masked models such
+    as BERT it is the upper bound of a diffusion that uses them (NELBO). All models read the same characters, whatever
+    their tokens. Line breaks and repeated blanks count as one blank, because BERT sees no more. A model without capital
+    letters has less to predict: give it, and all models that you compare it with, a text without capitals.
 
     Args:
         model: Folder written by ``save_pretrained`` of transformers, with the tokenizer, or the name of a model fetched
@@ -82,8 +82,8 @@ class PretrainedLanguage:
             check_tokens(tokens, tokenizer, model.config, around=2 if masked else 1)
             if masked and tokenizer.unk_token_id in tokens:
                 raise TokenError(
-                    f"{self.model} does not know {_unknown(passage, tokenizer)!r}: take the word out of the text, for "
-                    "others have to predict it"
+                    f"{self.model} does not know {_unknown(passage, tokenizer)!r}: remove the word from the text, so "
+                    "that all models predict the same text"
                 )
             x = torch.tensor(tokens, device=batch.device)
             with torch.no_grad():
@@ -98,7 +98,7 @@ class PretrainedLanguage:
         text = " ".join((Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()).split())
         if len(text) < self.length * (max(batch.replications) + 1):
             raise BadParameter(
-                f"the text has {len(text) // self.length} passages of {self.length} characters: ask for no more "
+                f"the text has {len(text) // self.length} passages of {self.length} characters: use at most as many "
                 "replications, or give a longer text"
             )
         return [text[r * self.length : (r + 1) * self.length] for r in batch.replications]
@@ -111,7 +111,7 @@ def _unknown(passage: str, tokenizer: Any) -> str:
 
 
 def _beginning(tokenizer: Any, masked: bool) -> int:
-    """The token after which a text begins: without it, nobody says how likely the first word is."""
+    """The token after which a text begins: without it, the first word has no probability."""
     known = tokenizer.bos_token_id, tokenizer.eos_token_id, tokenizer.cls_token_id
     for token in reversed(known) if masked else known:
         if token is not None:
@@ -132,7 +132,7 @@ def _logits(model: Any, first: int, last: int | None, x: Tensor) -> Tensor:
 
 
 def _exact(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
-    """Surprise at each token of a passage, (L,)."""
+    """Negative log-likelihood of each token of a passage, (L,)."""
     from bandits.neural.methods.language.masked_diffusion import surprise
 
     return surprise(predict(x[None])[0, :-1].log_softmax(-1), x).double()
@@ -156,7 +156,7 @@ def _bounded(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: in
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="pretrained_language",
-        summary="How well a pre-trained language model of yours predicts a text.",
+        summary="Perplexity and negative log-likelihood of your pre-trained language model on a text.",
         trials=[trial("pretrained_language")],
         replications=64,
         keep=0,

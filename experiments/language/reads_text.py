@@ -1,4 +1,4 @@
-"""What trials on text by subject have in common: whose text, and which transformer reads it."""
+"""Base class of the trials on text by subject: the source of the text, and the transformer that reads it."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class ReadsText:
 
         config = from_transformers("AutoConfig", self.model)
         if config.is_encoder_decoder:
-            raise BadParameter(f"the model in {self.model} translates texts: give one like BERT or GPT-2")
+            raise BadParameter(f"the model in {self.model} is an encoder-decoder: give one like BERT or GPT-2")
         return int(config.get_text_config().hidden_size)
 
     def _tokenizer(self) -> Any:

@@ -1,6 +1,5 @@
-"""Parameter-efficient fine-tuning: methods, and the experiments that compare them.
+"""Parameter-efficient fine-tuning (PEFT): trials and experiments on meta-learning for LoRA (LoRA-ML).
 
-`meta_lora_text` adapts transformers with the library ``peft``. The others train small networks that are written here,
-many seeds at once.
-Files that register a trial or an experiment import torch inside functions only; the others are ordinary modules.
+`meta_lora_text` fine-tunes transformers with the library ``peft``. The others train small networks, many seeds at once.
+The methods are in `bandits.neural.methods.peft`. Files here import torch inside functions only.
 """

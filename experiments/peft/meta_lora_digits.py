@@ -19,17 +19,17 @@ if TYPE_CHECKING:
 METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
 _MOST_SHOTS = {  # how many samples of a new task there are to learn from, and why
     "conflicting": (1200, "there are 1200 images to learn from"),
-    "pairs": (200, "of the 354 images of an 8 or a 9 some 236 are to learn from, which ones is drawn"),
+    "pairs": (200, "of the 354 images of an 8 or a 9 about 236, drawn at random, are for training"),
 }
 
 
 @register_trial("meta_lora_digits", source="after Meta-Learning Adaptable Foundation Models, vision study; in small")
 class MetaLoraDigits:
-    """Retrains a 64-64-64-2 network on tasks, fine-tunes adapters on a few samples of new tasks and logs the accuracy.
+    """Few-shot LoRA fine-tuning on digit tasks, after retraining by LoRA-ML or a baseline: logs the accuracy.
 
-    "conflicting" tasks are this project's own: each asks whether a digit is in the task's five of the ten classes.
-    "pairs" is like the paper's CIFAR-10 study, but too easy to tell the methods apart: "random_base" does as well as
-    any. Always run that control.
+    The network has layers 64-64-64-2. "conflicting" tasks are this project's own: each asks whether a digit is in the
+    task's five of the ten classes. "pairs" is like the paper's CIFAR-10 study, but too easy to tell the methods apart:
+    "random_base" does as well as any. Always run that control.
 
     Args:
         method: "lora_ml"; "standard_retraining"; "last_layer_ml", a last layer per task instead of an adapter;

@@ -20,7 +20,9 @@ METHODS = ("lora_ml", "standard_retraining", "least_squares")
 
 @register_trial("meta_lora_linear", source="Meta-Learning Adaptable Foundation Models, linear study; released code")
 class MetaLoraLinear:
-    """Retrains on T linear tasks, fine-tunes on a new one and logs |A + U V^T - A* - U* U*^T|^2 along the way.
+    """LoRA fine-tuning on a new linear task, after retraining on T tasks by LoRA-ML or a baseline.
+
+    Logs |A + U V^T - A* - U* U*^T|^2 during fine-tuning.
 
     Adapters of the new task have rank k, or 3k after two tasks, as in the released code: two tasks do not determine the
     base. At rank 3k standard retraining is as good as LoRA-ML, so two tasks show no benefit.
@@ -63,8 +65,8 @@ class MetaLoraLinear:
         checks.at_least("tasks", tasks, 1, "retraining needs a task")
         checks.rank(k, d, d, field="k")
         checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
-        checks.at_least("samples", samples, d, "a matrix has as many columns")
-        checks.at_least("new_samples", new_samples, d, "a matrix has as many columns")
+        checks.at_least("samples", samples, d, "least squares needs d samples")
+        checks.at_least("new_samples", new_samples, d, "least squares needs d samples")
         checks.not_negative("noise_std", noise_std, checks.HUGE)
         for field, count in {"outer": outer, "restarts": restarts, "steps": steps}.items():
             checks.at_least(field, count, 1)

@@ -16,7 +16,9 @@ METHODS = ("lora_ml", "standard_retraining", "random_base")
 
 @register_trial("meta_lora_shallow", source="Meta-Learning Adaptable Foundation Models, shallow study; released code")
 class MetaLoraShallow:
-    """Retrains c^T sigmoid(A x) on T tasks, fine-tunes on a new one and logs its mean squared error on new samples.
+    """LoRA fine-tuning of a shallow network on a new task, after retraining on T tasks by LoRA-ML or a baseline.
+
+    The network is c^T sigmoid(A x). Logs its mean squared error on new samples.
 
     Args:
         method: "lora_ml", "standard_retraining", or "random_base", no retraining at all.

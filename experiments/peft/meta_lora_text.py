@@ -1,4 +1,4 @@
-"""Trial: does it help a new reader's adapter if the transformer was first trained on other readers?"""
+"""Trial: LoRA fine-tuning of a transformer for new users, after retraining on other users."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["METHODS", "MetaLoraText"]
 
 _ADAPTER, _LAST, _ALL = ("adapter", "last layer"), ("last layer",), ("transformer", "last layer")
-METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # what is each reader's own: before, and now
+METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # what is each user's own: before, and now
     "lora_ml": (_ADAPTER, _ADAPTER),
     "standard_retraining": ((), _ADAPTER),
     "last_layer_ml": (_LAST, _ADAPTER),
@@ -30,34 +30,34 @@ METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # wha
     "full": (None, _ALL),
     "last_layer": (None, _LAST),
 }
-_OWN_LR = 3e-3  # of what each of the other readers has alone
+_OWN_LR = 3e-3  # of what each of the other users has alone
 _ASKED = 200  # held-out passages
 _SCALE = {"full": 0.1, "last_layer": 10.0}  # of the learning rates: the more weights, the smaller the steps
 
 
 @register_trial("meta_lora_text", source="after Meta-Learning Adaptable Foundation Models, language study; in small")
 class MetaLoraText(ReadsText):
-    """Learns which passages new readers like from a few that they have marked, and logs the accuracy on others.
+    """Personalisation by LoRA fine-tuning: learns which passages new users like from a few labels.
 
-    Each reader likes half of the subjects. Other readers, who like other halves, have marked the same text before. The
-    transformer may first be retrained on their answers. Every method tries the same number of learning rates on
-    separate readers. The best ones are used and logged.
+    Logs the accuracy on other passages. Each simulated user likes half of the subjects. Other users, who like other
+    halves, have labelled the same text before. The transformer may first be retrained on their answers. Every method
+    tries the same number of learning rates on separate users. The best ones are used and logged.
 
-    If ``text`` is a file of dialogues, as of ConvAI2, readers are their speakers, and the question is which of the
+    If ``text`` is a file of dialogues, as of ConvAI2, users are their speakers, and the question is which of the
     replies to choose from, 20 there, was theirs: see `dialogues`.
 
     Args:
-        method: "lora_ml" retrains the transformer with an adapter for each reader, "last_layer_ml" with a last layer
-            for each, "standard_retraining" as if all were one reader. "last_layer_first" trains only the last layers
-            for half of the steps, then only the transformer, as `multitask_relu` does. New readers then get an adapter.
+        method: "lora_ml" retrains the transformer with an adapter for each user, "last_layer_ml" with a last layer
+            for each, "standard_retraining" as if all were one user. "last_layer_first" trains only the last layers
+            for half of the steps, then only the transformer, as `multitask_relu` does. New users then get an adapter.
             Without retraining, "lora" learns an adapter, "full" all weights, and "last_layer" only the last layer.
-        readers: Number of readers to retrain on.
-        retraining: Steps of retraining. In each, every reader marks eight passages.
+        readers: Number of users to retrain on.
+        retraining: Steps of retraining. In each, every user labels eight passages.
         retraining_rates: Learning rates to choose from for retraining. A pre-trained transformer needs lower ones.
-        new: Number of new readers to test on.
-        marked: Passages that a new reader has marked, or turns of a speaker to learn from.
-        steps: Steps of AdamW for new readers.
-        rates: Learning rates to choose from for new readers, with each of ``retraining_rates``. Methods without
+        new: Number of new users to test on.
+        marked: Passages that a new user has labelled, or turns of a speaker to learn from.
+        steps: Steps of AdamW for new users.
+        rates: Learning rates to choose from for new users, with each of ``retraining_rates``. Methods without
             retraining try as many in the same range. Those of "full" are a tenth, those of "last_layer" ten times as
             large.
         rank: Rank of the adapters, which are on every linear layer.
@@ -69,7 +69,7 @@ class MetaLoraText(ReadsText):
         weights: Digest that the model must have; ``--model`` fills it in.
     """
 
-    least_subjects: ClassVar = 4  # readers like different halves of them
+    least_subjects: ClassVar = 4  # users like different halves of them
     gpus: ClassVar = 0.5
     headline: ClassVar = ("accuracy",)
     larger_is_better: ClassVar = ("accuracy",)
@@ -109,7 +109,7 @@ class MetaLoraText(ReadsText):
         self.new, self.marked, self.steps = new, marked, steps
 
     def run(self, batch: Batch) -> None:
-        """Log the ``accuracy`` on held-out passages, the mean over new readers."""
+        """Log the ``accuracy`` on held-out passages, the mean over new users."""
         import torch
 
         torch.manual_seed(batch.torch_seed)  # weights of the small transformer, adapters and the order of passages
@@ -129,7 +129,7 @@ class MetaLoraText(ReadsText):
             batch.log(self.steps, "retraining_lr", retraining_lr)
 
     def candidates(self) -> list[tuple[float, Sequence[float]]]:
-        """Learning rates of retraining, 0 where there is none, each with those for new readers.
+        """Learning rates of retraining, 0 where there is none, each with those for new users.
 
         There are as many pairs for every method.
         """
@@ -140,7 +140,7 @@ class MetaLoraText(ReadsText):
         return [(0.0, [_SCALE.get(self.method, 1.0) * least * factor**i for i in range(count)])]
 
     def _groups(self, subjects: list[Tensor], batch: Batch) -> Sequence[Group]:
-        """Readers to retrain on, others to choose learning rates by, and new ones."""
+        """Users to retrain on, others to choose learning rates by, and new ones."""
         from bandits.neural.methods.language.passages import draw, split
         from bandits.neural.methods.peft.dialogues import draw_speakers
         from bandits.neural.methods.peft.reader_tasks import Likes, draw_readers
@@ -154,7 +154,7 @@ class MetaLoraText(ReadsText):
         return [Likes(mark, learn, ask) for mark, ask in zip(marks, (choose, choose, judge), strict=True)]
 
     def _sizes(self, everything: int) -> list[tuple[int, int]]:
-        """How many readers there are of each group, and how much each has marked."""
+        """How many users there are of each group, and how much each has marked."""
         return [(self.readers, everything), (self.new // 2 or 1, self.marked), (self.new, self.marked)]
 
     def _speaks(self) -> bool:
@@ -170,7 +170,7 @@ class MetaLoraText(ReadsText):
         return super()._passages(tokenizer)
 
     def _retrained(self, transformer: Any, before: Group, lr: float) -> Any:
-        """The transformer after it has met other readers, who marked everything."""
+        """The transformer after it has met other users, who marked everything."""
         from bandits.neural.methods.peft.readers import Readers
 
         own = METHODS[self.method][0]
@@ -185,7 +185,7 @@ class MetaLoraText(ReadsText):
         return readers.transformer()
 
     def _accuracy(self, transformer: Any, new: Group, rate: float) -> float:
-        """How well new readers are known after learning from what they have marked."""
+        """How well new users are known after learning from what they have marked."""
         from bandits.neural.methods.peft.readers import Readers
 
         readers = Readers(transformer, len(new), METHODS[self.method][1], self.rank)

@@ -1,8 +1,8 @@
-"""Should a language model meet other readers before it adapts to a new one?
+"""Personalisation by LoRA fine-tuning: the effect of retraining a language model on other users first.
 
-Each reader likes half of the subjects, and has marked a few passages. The claim is that of `meta_lora`, here on text
-and with the library ``peft``. Without ``--model`` the transformer is small, and its first weights are random: it knows
-no language before it meets readers, and needs them. With ``--model FOLDER`` it is your own.
+Each simulated user likes half of the subjects, and has labelled a few passages. The claim is that of `meta_lora`, here
+on text and with the library ``peft``. Without ``--model`` the transformer is small, and its initial weights are random:
+all that it knows of language comes from retraining. With ``--model FOLDER`` it is your own.
 """
 
 from collections.abc import Mapping
@@ -21,9 +21,9 @@ def _study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperiment:
 
     return NeuralExperiment(
         name="meta_lora_text",
-        summary="Does a transformer that has met other readers adapt better to a new one? With the library peft.",
-        claim="A transformer that was retrained with an adapter for each reader (LoRA-ML) adapts better to a new one "
-        "than one retrained on all readers alike (after Meta-Learning Adaptable Foundation Models, 2024).",
+        summary="LoRA fine-tuning of a transformer for a new user, with and without meta-learning on other users.",
+        claim="A transformer that was retrained with an adapter for each user (LoRA-ML) adapts better to a new one "
+        "than one retrained on all users alike (after Meta-Learning Adaptable Foundation Models, 2024).",
         trials=[of(method) for method in METHODS],
         about=[of("lora_ml")],
         against=[of("standard_retraining")],

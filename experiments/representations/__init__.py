@@ -1,1 +1,4 @@
-"""Learning representations without labels or from many tasks: methods, and the experiments that try their theory."""
+"""Representation learning: trials and experiments that test theories of contrastive (InfoNCE) and multi-task learning.
+
+The methods are in `bandits.neural.methods.representations`.
+"""

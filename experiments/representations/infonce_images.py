@@ -17,7 +17,7 @@ METHODS = ("infonce", "untrained", "pixels", "pca")
 
 @register_trial("infonce_images", source="after Parulekar et al. (2023); this project's own check on real images")
 class InfoNCEImages:
-    """Learns an embedding of images without their labels, and logs how well its clusters agree with the digits.
+    """Contrastive learning (InfoNCE) on images: logs how well the embedding's clusters agree with the digits.
 
     The clusters come from k-means, which is told that there are ten. If the result is no better than "pixels", the
     encoder learnt nothing that the images do not show by themselves.

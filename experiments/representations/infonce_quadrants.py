@@ -19,7 +19,7 @@ _CLUSTERS = 4
 
 @register_trial("infonce_quadrants", source="after Parulekar et al. (2023); the encoders are this project's own")
 class InfoNCEQuadrants:
-    """Learns a code of two signs for points in four squares, and logs whether each square gets its own code.
+    """Contrastive learning (InfoNCE) on four square clusters: logs whether each gets its own code of two signs.
 
     A point x in (0.2, 1) x (0.2, 1), or in one of the other quadrants, is augmented to x + radius (-1, 1)^2. The four
     squares are easy to find: k-means on the points finds them. The question is whether the loss does, too.

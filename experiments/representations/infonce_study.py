@@ -1,4 +1,4 @@
-"""When does InfoNCE keep the clusters of the data? (Parulekar et al. 2023).
+"""Contrastive learning: conditions under which InfoNCE preserves the clusters of the data (Parulekar et al. 2023).
 
 Four squares of the plane, with a simple encoder (frequency 0.5) and a complex one (8), and MNIST. The controls are
 encoders before their first step, the pixels themselves, and their principal components. Look at the loss, too: with
@@ -25,7 +25,7 @@ _IMAGES: list[dict[str, Any]] = [
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="infonce",
-        summary="InfoNCE keeps clusters if augmentations are large enough for the encoder's complexity.",
+        summary="Contrastive learning: InfoNCE preserves clusters if augmentations are large enough for the encoder.",
         claim="InfoNCE keeps clusters where augmentations are close and intertwined, relative to what the encoder can "
         "tell apart (Parulekar et al. 2023).",
         trials=[

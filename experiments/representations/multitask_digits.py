@@ -23,7 +23,7 @@ _OLD_IMAGES = 2500  # of MNIST's 5000; the others are for the new task
 
 @register_trial("multitask_digits", source="after Collins et al. (2024), ICML; this project's own check on real images")
 class MultitaskDigits:
-    """Learns features from tasks on MNIST in one round, and logs the accuracy with only a few labelled images.
+    """Multi-task representation learning on MNIST, in one round: logs the few-shot accuracy on a new task.
 
     Each old task asks whether an image shows one of a random half of the digits. The theory covers Gaussian inputs
     only, so the result here is an observation.
@@ -58,7 +58,7 @@ class MultitaskDigits:
         checks.whole("labelled", labelled, 2, 400, "the others are for the test")
         checks.whole("unseen", unseen, 0, 8, "old tasks tell at least two digits apart")
         if unseen == 1:
-            raise BadParameter("unseen must be 0 or at least 2, got 1: there is nothing to tell one digit apart from")
+            raise BadParameter("unseen must be 0 or at least 2, got 1: a task needs two classes")
         checks.at_least("tasks", tasks, 1)
         checks.at_least("samples", samples, 1)
         checks.at_least("neurons", neurons, 1)

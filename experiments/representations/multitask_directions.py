@@ -23,7 +23,7 @@ _SHOWN = 0.05  # of the features' extent along the best direction: from there on
 
 @register_trial("multitask_directions", source="Collins et al. (2024), ICML; one step of its algorithm")
 class MultitaskDirections:
-    """Learns features from many tasks in one round, fits a linear head to a new task and logs its accuracy.
+    """Multi-task representation learning in one round: logs a linear head's accuracy on a new task.
 
     Inputs are Gaussian. Old tasks label them by the sign of a random combination of r = 3 hidden coordinates z. The new
     task uses the sign of z1 z2 + z3 / 2, which is not linear in z.

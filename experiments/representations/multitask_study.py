@@ -1,4 +1,4 @@
-"""Do many tasks teach a network the directions that they share? (Collins et al. 2024, ICML).
+"""Multi-task representation learning: a network learns the directions that tasks share (Collins et al. 2024, ICML).
 
 In theory, few samples of a new task are then enough in any dimension, while random features need more and more. On
 images the same holds for tasks about the same digits. On digits that no old task knew, the features are worse than
@@ -19,7 +19,7 @@ _LARGEST = 160
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="multitask_relu",
-        summary="Features learnt from many tasks serve a new one in any dimension; random features do not.",
+        summary="Multi-task representation learning: learnt features transfer in any dimension; random ones do not.",
         claim="Many tasks teach a two-layer ReLU network the directions that they share: a new task then needs no more "
         "samples in high dimension (Collins et al. 2024).",
         trials=[

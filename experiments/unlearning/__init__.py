@@ -1,1 +1,4 @@
-"""Unlearning: making a trained network forget some of its data."""
+"""Machine unlearning: trials and experiments in which a trained network must forget some of its data.
+
+The methods are in `bandits.neural.methods.unlearning`.
+"""

@@ -1,4 +1,4 @@
-"""Trials: networks learn coloured images and forget some of them: the paper's experiments, on MNIST or your own."""
+"""Trials: machine unlearning of coloured images. These are the paper's experiments, on MNIST or your own images."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _MOST_TESTED = 2000
 
 
 class _OnDigits(ABC):
-    """What both trials do."""
+    """Base class of both trials."""
 
     gpus: ClassVar = 0.25
     at_once: ClassVar = 10
@@ -162,16 +162,17 @@ class _OnDigits(ABC):
 
 @register_trial("unlearning_labels", source="Block et al. (2025), label erasure; here on MNIST with small networks")
 class UnlearningLabels(_OnDigits):
-    """Learns the digit and the colour of grey images and of a few red and green ones, and forgets the coloured ones.
+    """Machine unlearning of labels: a network learns the digit and colour of images, and forgets the coloured ones.
 
-    A network that never saw a colour calls every image grey. Logs the accuracy on grey digits; the ``colour_error``,
-    the mean of (1 - P(grey))^2 for red and green digits; and their ``distance`` from 1 and 0.
+    Most images are grey, and a few red or green. A network that never saw a colour calls every image grey. Logs the
+    accuracy on grey digits; the ``colour_error``, the mean of (1 - P(grey))^2 for red and green digits; and their
+    ``distance`` from 1 and 0.
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights; "oracle" never saw colours.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
-        at_hand: Grey images that the method can still use, of 2000.
+        at_hand: Grey images (the retain set) that the method can still use, of 2000.
         width: Width of the two hidden layers.
         training: Steps of AdamW before unlearning.
         images: Folder with a subfolder of images for each class, up to ten, in place of digits; ``--images`` sets it.
@@ -233,16 +234,17 @@ class UnlearningLabels(_OnDigits):
 
 @register_trial("unlearning_collapse", source="Block et al. (2025), representation collapse; here on MNIST")
 class UnlearningCollapse(_OnDigits):
-    """Learns digits that each have their own colour, except for one image in a hundred, and forgets these exceptions.
+    """Machine unlearning of exceptions: a network forgets the few digits that have the wrong colour.
 
-    Without the exceptions, the colour alone gives the label. Logs ``by_colour``: how often a network names the digit
-    that belongs to the colour, whatever digit is drawn.
+    Each digit has its own colour, except for one image in a hundred. Without these exceptions, the colour alone gives
+    the label. Logs ``by_colour``: how often a network names the digit that belongs to the colour, whatever digit is
+    drawn.
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights; "oracle" never saw exceptions.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
-        at_hand: Images to keep that the method can still use, of 1980.
+        at_hand: Images of the retain set that the method can still use, of 1980.
         width: Width of the two hidden layers.
         training: Steps of AdamW before unlearning.
         images: Folder with a subfolder of images for each class, up to ten, in place of digits; ``--images`` sets it.

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 @register_trial("unlearning_linear", source="Block et al. (2025), for linear models; the data are this project's own")
 class UnlearningLinear:
-    """Trains a linear model on data with some wrong labels, lets a method forget these, and logs what is left of them.
+    """Machine unlearning of mislabelled samples in an overparameterised linear model: logs what is left of them.
 
     Inputs are Gaussian and have more dimensions than there are samples, so the model can fit all labels.
 
@@ -30,8 +30,8 @@ class UnlearningLinear:
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.01}``. The default comes from `unlearning_tuning`.
         dimension: Dimension of the inputs.
-        kept: Samples to keep.
-        forgotten: Samples to forget. Their labels have the wrong sign.
+        kept: Samples to keep (the retain set).
+        forgotten: Samples to forget (the forget set). Their labels have the wrong sign.
     """
 
     at_once: ClassVar = 20
@@ -52,7 +52,7 @@ class UnlearningLinear:
         forgotten: int = 10,
     ) -> None:
         if method == "retrain" and options:
-            raise BadParameter("retrain has no options here: it takes the step that converges")
+            raise BadParameter("retrain takes no options in this trial: it uses a step size that converges")
         self.method = Method(method, REGRESSION, options, "unlearning_linear")
         for field, count in {"training": training, "steps": steps, "kept": kept, "forgotten": forgotten}.items():
             checks.at_least(field, count, 1)

@@ -23,7 +23,9 @@ _KEPT, _POISONED = 50, 5
 
 @register_trial("unlearning_poison", source="Block et al. (2025), data poisoning")
 class UnlearningPoison:
-    """Fits y = sin x at 50 points and y = 1.5 at 5 others, lets a method forget these and logs the error against sin x.
+    """Machine unlearning of poisoned points in a regression on a sine: logs the error against sin x.
+
+    The network fits y = sin x at 50 points and y = 1.5 at 5 others, which it must then forget.
 
     Args:
         method: One of `methods.METHODS`. "retrain" starts from fresh weights. The controls are "oracle", which never
@@ -62,7 +64,7 @@ class UnlearningPoison:
     def run(self, batch: Batch) -> None:
         """Log the ``largest_error`` and the root ``mean_error`` on a grid, and the ``training_loss`` before.
 
-        The largest error alone does not show much: whoever predicts 0 has 1.
+        The largest error alone does not show much: predicting 0 gives 1.
         """
         import torch
 

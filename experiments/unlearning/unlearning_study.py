@@ -1,10 +1,10 @@
-"""What makes a trained network forget some of its data? (Block et al. 2025).
+"""Machine unlearning: MinNorm-OG and its baselines on overparameterised models (Block et al. 2025).
 
 Linear models, where the solution is known, and the paper's three experiments: poisoned points of a sine, colours of
 digits, and digits with a wrong colour. Controls: networks that never saw the data to forget, training again for as many
 steps, and, for the sine, always answering 0. Options of all methods are the best of twenty on other networks.
 
-What came out at the smoke size with 20 networks (``bandits run unlearning --smoke --replications 20``; mean with 95 %
+Results: the smoke size with 20 networks (``bandits run unlearning --smoke --replications 20``; mean with 95 %
 interval):
 
                     linear model            poisoned sine         colours              wrong colours
@@ -20,11 +20,11 @@ interval):
 On the poisoned sine the error of MinNorm-OG is 40 % smaller than that of the next best. With wider networks that learnt
 for longer (width 100, 20,000 steps, 10 networks) it is 0.38 [0.25, 0.51], and that of Ridge 0.60 [0.53, 0.68]. At the
 paper's size (width 300, 100,000 steps, 5 networks) it was 0.33 [0.12, 0.54], when rates up to 0.03 were tried. The
-largest error says less: whoever predicts 0 has 1, and only networks that never saw the poison come near that.
+largest error says less: predicting 0 gives 1, and only networks that never saw the poison come near that.
 
-On images MinNorm-OG is not separated from NegGrad+. Training again is best where colours tell the digit: it begins
-without knowing shapes, and colours are learnt first. The full size is the paper's on the sine, and takes more than an
-hour without a GPU.
+On images MinNorm-OG is not significantly different from NegGrad+. Training again is best where colours tell the digit:
+it begins without knowing shapes, and colours are learnt first. The full size is the paper's on the sine, and takes more
+than an hour without a GPU.
 
 With ``--images FOLDER`` a ResNet-18 learns your own images in the two studies of images, such as CIFAR-10 with a
 subfolder for each class. It learns 3000 steps; the paper's hundred epochs are ``--set '*.training=40000'``. We have
@@ -63,7 +63,7 @@ def _of(method: str) -> list[Spec]:
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="unlearning",
-        summary="Ten ways to make a network forget. Simplifying it is best for poisoned data, not for images.",
+        summary="Machine unlearning with ten methods: MinNorm-OG is best for poisoned data, but not for images.",
         claim="A network that fits all of its data has no loss gradients to unlearn with; what works is to move it to "
         "the simplest network that fits what is kept (Block et al. 2025).",
         trials=[

@@ -1,4 +1,4 @@
-"""Trial: the adapter of a language model has learnt passages, and must forget a few of them."""
+"""Trial: machine unlearning of a few passages from a fine-tuned adapter of a language model."""
 
 from __future__ import annotations
 
@@ -28,20 +28,20 @@ _WORDS = 400  # that the small model knows
 
 @register_trial("unlearning_text", source="after Block et al. (2025); this project's own check on language models")
 class UnlearningText(ReadsText):
-    """Makes a LoRA adapter forget passages, and logs how far it then is from an adapter that never saw them.
+    """Machine unlearning of passages from a LoRA adapter: logs its distance from one that never saw them.
 
     ``memory`` is how much better the adapter predicts these passages than new ones. ``harm`` is how much worse it
     predicts the passages to keep. Both are in nats per token, relative to an adapter that never saw the forgotten
-    passages. ``distance`` combines them. Each method first tries several settings on another adapter with other
-    passages. The best one is used and logged.
+    passages. ``distance`` combines them. Each method first tries several hyperparameter settings on another adapter
+    with other passages. The best one is used and logged.
 
     Args:
         method: One of `methods.METHODS`. "retrain" trains a new adapter for as many steps as the others take, "oracle"
             for as long as the first one was trained. "nothing" leaves the adapter as it is.
         steps: Steps that the method may take.
-        tries: Settings that every method tries, at most twelve.
-        kept: Passages to keep.
-        forgotten: Passages to forget. There are as many new ones.
+        tries: Hyperparameter settings that every method tries, at most twelve.
+        kept: Passages to keep (the retain set).
+        forgotten: Passages to forget (the forget set). There are as many new ones.
         training: Steps of AdamW for each adapter before unlearning.
         lr: Learning rate of these steps.
         rank: Rank of the adapters, which are on every linear layer.

@@ -1,4 +1,4 @@
-"""Somebody asks to delete passages that an adapter of your language model has learnt. What makes it forget them?
+"""Machine unlearning for language models: deletion of passages that a LoRA adapter has learnt.
 
 With a small model, nothing comes near a new adapter that never saw them. Mean distance from one, in nats per token,
 with 95 % interval:
@@ -14,8 +14,9 @@ with 95 % interval:
     nothing              2.52 [2.37, 2.68]    1.32 [1.07, 1.58]
 
 At full size the adapter knows the passages well. A new one that trains for as few steps as the methods have is better
-than MinNorm-OG, by 0.24 [0.10, 0.38], and not separated from NegGrad+ and ridge regression. MinNorm-OG gains nothing
-over these. At the smoke size, where the adapter knows less, nothing but NPO is separated from it.
+than MinNorm-OG, by 0.24 [0.10, 0.38], and not significantly different from NegGrad+ and ridge regression. MinNorm-OG
+gains nothing over these. At the smoke size, where the adapter knows less, nothing but NPO differs significantly from
+it.
 
 With ``--model``, the smoke size is one that a CPU can play with a real model: ten passages of 8 tokens, learnt in ten
 steps, and three steps to forget four of them. With other settings to choose from, DistilGPT-2 (``--model
@@ -27,7 +28,7 @@ distilbert/distilgpt2``) took 5 minutes on a core for 3 replications:
     MinNorm-OG                       5.8 [4.2, 7.3]
     nothing                          9.9 [7.4, 12.4]
 
-MinNorm-OG and NegGrad+ are not separated, and both harm what is kept.
+MinNorm-OG and NegGrad+ do not differ significantly, and both harm what is kept.
 """
 
 from collections.abc import Mapping, Sequence
@@ -52,7 +53,7 @@ def _study(
 
     return NeuralExperiment(
         name="unlearning_text",
-        summary="Which method makes an adapter of a language model forget passages that somebody wants deleted?",
+        summary="Machine unlearning for language models: methods that make a LoRA adapter forget passages.",
         claim="An adapter forgets passages when it moves to the smallest one that still fits what is kept (after Block "
         "et al. 2025).",
         trials=of(*CLASSIFICATION, *_CONTROLS),

@@ -1,4 +1,4 @@
-"""Options for the methods of `unlearning`, chosen on other data and networks: twenty candidates for every method.
+"""Hyperparameter tuning for `unlearning`: twenty candidates per method, on other data and networks.
 
 Each candidate unlearns, and is judged by the truth, as the authors do; but with a seed of its own, so that `unlearning`
 compares methods on networks that no option was chosen for:
@@ -6,7 +6,8 @@ compares methods on networks that no option was chosen for:
     bandits run unlearning_tuning --smoke --out results/tuning
     bandits show results/tuning --best distance --for-each method
 
-What was chosen stands in `tuned_parameters`. The full size would choose for larger networks, and has not been run.
+The chosen values are in `bandits.neural.methods.unlearning.tuned_parameters`. The full size would choose for larger
+networks, and has not been run.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ def _trials(**sizes: Any) -> list[Any]:
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="unlearning_tuning",
-        summary="Options for the methods of unlearning, chosen on other data and networks: twenty candidates each.",
+        summary="Hyperparameter tuning for unlearning: twenty candidates per method, on other data and networks.",
         trials=_trials(),
         replications=10,
         seed=7,

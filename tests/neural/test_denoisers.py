@@ -212,21 +212,21 @@ def changed(folder, copy, part, **settings):
 def test_pipelines_that_do_not_fit_are_refused_before_they_are_loaded(xl, third, tmp_path):
     for folder, part, settings, says in (
         (xl, "unet", {"in_channels": 9}, "text-to-image"),
-        (xl, "unet", {"projection_class_embeddings_input_dim": 72}, "refiners do not fit"),
+        (xl, "unet", {"projection_class_embeddings_input_dim": 72}, "refiners are not supported"),
         (xl, "vae", {"latents_mean": [0.0] * 4}, "scales its latents"),
-        (xl, "scheduler", {"prediction_type": "flow"}, "prediction_type 'flow' is not known here"),
+        (xl, "scheduler", {"prediction_type": "flow"}, "prediction_type 'flow' is not supported"),
         (
             third,
             "transformer",
             {"in_channels": 16},
-            "16 channels.*VAE of 4",
+            "16 channels.*VAE with 4",
         ),
     ):
         with pytest.raises(AdapterError, match=says):
             examine(changed(folder, tmp_path / f"{part}-{len(says)}", part, **settings))
     cut = shutil.copytree(third, tmp_path / "pointer")
     (cut / "vae/diffusion_pytorch_model.safetensors").write_text("version https://git-lfs.github.com/spec/v1")
-    with pytest.raises(AdapterError, match="holds no whole weights"):
+    with pytest.raises(AdapterError, match="holds incomplete or corrupt weights"):
         examine(str(cut))
 
 

@@ -151,13 +151,13 @@ def test_a_pipeline_whose_networks_do_not_fit_is_refused(bandits, folder, tmp_pa
     (copy / "transformer/config.json").write_text(json.dumps(config | {"in_channels": 64}))
     refused = bandits("run", "rf_inversion", "--model", copy)
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
-    assert "takes 64 channels, and a VAE of 4" in refused.err
+    assert "takes 64 channels, and a VAE with 4" in refused.err
 
 
 def test_a_network_needs_a_prompt():
     with pytest.raises(AdapterError, match="needs a prompt"):
         Flux(tiny()).u(torch.zeros(1, 4, 8, 8), torch.ones(1))
-    with pytest.raises(AdapterError, match="no tokenizer, which prompts need"):
+    with pytest.raises(AdapterError, match="no tokenizer, which every prompt needs"):
         Flux(tiny()).prompt("a cat")
 
 

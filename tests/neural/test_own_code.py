@@ -31,5 +31,5 @@ def test_code_of_a_model_folder_is_neither_run_nor_asked_about(load, tmp_path, m
     (tmp_path / "tokenizer_config.json").write_text(json.dumps({"auto_map": {"AutoTokenizer": ["evil.Own", None]}}))
     (tmp_path / "model.safetensors").touch()
     (tmp_path / "evil.py").write_text("raise SystemExit('code of a model folder ran')")
-    with pytest.raises(BadParameter, match="own code"):
+    with pytest.raises(BadParameter, match="custom code"):
         load(str(tmp_path))

@@ -128,7 +128,7 @@ def test_torch_seeds_depend_on_seed_and_replication_alone():
     assert batch_of(4, 5).torch_seeds == (batch_of(4).torch_seed, batch_of(5).torch_seed)
     seeds = {seed for s in (1, 2) for seed in batch_of(*range(100), seed=s).torch_seeds}
     assert len({seed % 2**32 for seed in seeds}) == 200, "the CPU's generator takes 32 bits of them"
-    with pytest.raises(BadParameter, match="this batch has 2: set at_once = 1"):
+    with pytest.raises(BadParameter, match="one replication, got 2: set at_once = 1"):
         _ = batch_of(4, 5).torch_seed
 
 
@@ -232,7 +232,7 @@ def test_a_disk_that_is_full_costs_the_checkpoint_and_not_the_training(learner, 
 
 def test_a_checkpoint_that_could_not_be_read_back_is_refused_at_once(learner):
     kept = checkpoints.Checkpoint(learner.cell, 0, 1, torch.device("cpu"))
-    with pytest.raises(BadParameter, match="a checkpoint holds tensors, numbers, text"):
+    with pytest.raises(BadParameter, match="a checkpoint can hold only tensors, numbers, text"):
         kept.save({"state": np.random.default_rng(0)})
     assert kept.load() is None
 

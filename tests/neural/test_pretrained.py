@@ -220,12 +220,12 @@ def broken(folder, part):
     [
         ("prediction", "'flow_prediction'.*epsilon, v_prediction"),
         ("alphas", "FlowMatchEulerDiscreteScheduler has no alphas_cumprod"),
-        ("inpainting", "9 channels.*VAE of 4.*inpainting"),
+        ("inpainting", "9 channels.*VAE with 4.*inpainting"),
         ("tokenizer", "no tokenizer.*unet, vae, scheduler"),
         ("text_encoder", "has no text_encoder: it needs"),
         ("unet", "has no unet: it needs"),
-        ("own code", "unet .*own code"),
-        ("own words", "tokenizer .*own code"),
+        ("own code", "unet .*custom code"),
+        ("own words", "tokenizer .*custom code"),
         ("weights of the vae", "cannot be loaded: "),
         ("settings of the vae", "cannot be loaded: "),
         ("index", "model_index.json cannot be read: "),
@@ -268,7 +268,7 @@ def test_a_model_that_is_not_there_or_not_asked_for_is_refused(bandits, tmp_path
         ("dtype=float16", "float16 overflows.*bfloat16"),
         ("dtype=int8", "dtype .*float32, bfloat16, float64, got 'int8'"),
         ("weights=0000", "its digest is"),
-        ("method=dps", "dps needs a model of pixels, and"),
+        ("method=dps", "dps needs a model of pixels, but"),
         ("factor=1", "factor .*2 to 4,096, got 1"),
     ],
 )
@@ -290,7 +290,7 @@ def test_blocks_and_steps_are_checked_against_the_pipeline(pipeline, tmp_path):
 
 
 def test_a_model_is_needed():
-    with pytest.raises(ValueError, match="give it with --model"):
+    with pytest.raises(ValueError, match=r"model is required: .* with --model"):
         RestorePhotographs()
     with pytest.raises(BadParameter, match=r"'psld'.*pre-trained"):
         PSLD.on("folder", "digest")

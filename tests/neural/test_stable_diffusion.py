@@ -239,7 +239,7 @@ def test_missing_weights_are_said_and_never_downloaded(tmp_path, offline):
 
 
 def test_pipelines_that_cannot_be_used_are_refused():
-    with pytest.raises(AdapterError, match="'flow_prediction' is not known here"):
+    with pytest.raises(AdapterError, match="'flow_prediction' is not supported"):
         broken = ddim()
         broken.register_to_config(prediction_type="flow_prediction")
         StableDiffusion(tiny(broken))
@@ -251,7 +251,7 @@ def test_pipelines_that_cannot_be_used_are_refused():
         pipeline = tiny()
         pipeline.vae.half()
         StableDiffusion(pipeline)
-    with pytest.raises(AdapterError, match="no tokenizer, which prompts need"):
+    with pytest.raises(AdapterError, match="no tokenizer, which every prompt needs"):
         StableDiffusion(tiny()).prompt("abc")
     with pytest.raises(AdapterError, match="needs a condition"):
         StableDiffusion(tiny()).eps(torch.zeros(1, 4, 8, 8), torch.tensor([0]))

@@ -120,7 +120,7 @@ def damage(cache, ending, change):
         (
             ".safetensors",
             lambda path: save_file({name: 2 * tensor for name, tensor in load_file(path).items()}, path),
-            r"has the digest \w+, and ae16-\w+.json says \w+",
+            r"has the digest \w+, but ae16-\w+.json says \w+",
         ),
     ],
 )
@@ -282,7 +282,7 @@ def test_times_that_are_spread_have_one_in_each_part():
 
 
 def test_what_is_too_poor_is_not_used(cache):
-    with pytest.raises(PlayError, match=r"'slope' with seed 0 .*weight -2, at most -3"):
+    with pytest.raises(PlayError, match=r"'slope' with seed 0 .*weight is -2, expected at most -3"):
         obtain(Slope(most=-3.0))
     assert not list(cache.glob("weights/*.json"))
     learnt = obtain(Slope(most=-3.0), changes={"steps": 2})  # other settings are measured, and asked for nothing

@@ -146,7 +146,7 @@ def test_the_best_of_several_arms_is_the_one_with_the_best_mean(bandits, study):
     assert "thick, weight=0.5" in shown
     assert "the best of 2" in shown
     assert bandits("show", study, "--best", "sharpness", "--for-each", "methd").err.count("Did you mean 'method'") == 1
-    assert "more or less calls" in bandits("show", study, "--best", "calls").err
+    assert "minimise or maximise calls" in bandits("show", study, "--best", "calls").err
     assert "--for-each works only with --best" in bandits("show", study, "--by", "method").err
     assert "--column does not work with --best" in bandits("show", study, "--best", "score", "--column", "score").err
 
@@ -236,7 +236,7 @@ def test_an_arm_without_networks_is_paired_with_each_network_of_another():
     [
         ("items", 0, "items .*least 1, got 0"),
         ("items", "4", "items .*least 1, got '4'"),
-        ("items", property(lambda trial: trial.nothing), "breaks: AttributeError"),
+        ("items", property(lambda trial: trial.nothing), "raised an error: AttributeError"),
         ("networks", -1, "networks .*least 1, got -1"),
         ("control", "yes", "control .*'yes'"),
         ("pooled", "net", "pooled .*tuple.*'net'"),

@@ -1,1 +1,1 @@
-"""Pre-trained pipelines of diffusion models, loaded from a local folder."""
+"""Adapters for pre-trained diffusers pipelines and transformers, loaded from a local folder."""

@@ -1,4 +1,4 @@
-"""What the adapters of all families of pipelines share: how they are loaded, frozen networks, and the codec."""
+"""Base class of the pipeline adapters: loading, frozen networks, and the codec (the VAE)."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ class Adapter:
         for part in parts:
             if getattr(self.pipeline, part, None) is None:
                 raise AdapterError(
-                    f"this pipeline has no {part}, which prompts need, the empty one, too: add it{otherwise}"
+                    f"this pipeline has no {part}, which every prompt needs, even the empty one: add it{otherwise}"
                 )
 
 

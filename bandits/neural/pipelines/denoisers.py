@@ -1,4 +1,4 @@
-"""Any pipeline as what samplers of diffusions ask for: a noise model with its schedule, and a codec.
+"""One interface to all pipelines for diffusion samplers: a noise predictor with its schedule, and a codec.
 
 A rectified flow knows what a noise predictor knows. With a^2 = alpha and b^2 = 1 - alpha, a point ``z = a x + b e`` of
 a diffusion lies on the flow's path once it is divided by a + b:
@@ -89,7 +89,7 @@ class FlowEps:
 
 
 class FlowDenoiser(FlowEps):
-    """A pipeline with a rectified flow, asked at the noise levels of Stable Diffusion.
+    """A rectified-flow pipeline, evaluated at the noise levels of Stable Diffusion.
 
     Weights of losses in studies are made for these levels. A flow can be asked at any, and ends at clean data.
 

@@ -1,4 +1,4 @@
-"""Transformers that read text, from a local folder, with their tokenizers. Nothing is ever downloaded."""
+"""Pre-trained text transformers and their tokenizers, loaded from a local folder. Nothing is ever downloaded."""
 
 from __future__ import annotations
 

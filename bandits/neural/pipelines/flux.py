@@ -23,7 +23,7 @@ SIDE = 128  # of the latents of the images that the library makes unasked
 
 
 class Prompt(NamedTuple):
-    """What the network gets of a text.
+    """The embeddings of a text prompt, as the network takes them.
 
     Attributes:
         words: (1, tokens, width), of T5.
@@ -48,8 +48,9 @@ class Flux(Adapter):
         vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != 4 * vae["latent_channels"]:
             raise AdapterError(
-                f"the pipeline at '{folder}' has a transformer that takes {transformer['in_channels']} channels, and a "
-                f"VAE of {vae['latent_channels']}: text-to-image pipelines have four times as many as their VAE"
+                f"the pipeline at '{folder}' has a transformer that takes {transformer['in_channels']} channels, and "
+                f"a VAE with {vae['latent_channels']}: use a text-to-image pipeline, whose transformer takes four "
+                "times as many as its VAE"
             )
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         return Pipeline(digest_of(folder, PARTS), "flux", side=SIDE * reduction, reduction=2 * reduction)

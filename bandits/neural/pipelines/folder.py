@@ -1,4 +1,4 @@
-"""Folders of pre-trained pipelines: where they lie, what they hold, and their digest. Nothing is ever downloaded."""
+"""Folders of pre-trained pipelines: location, contents and digest. Nothing is ever downloaded."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # that part
 
 @dataclass(frozen=True)
 class Pipeline:
-    """What is known of a pipeline that was looked at.
+    """Metadata of a pipeline that has been inspected.
 
     Attributes:
         digest: Hash of its weights and settings.
@@ -60,9 +60,9 @@ class Pipeline:
             AdapterError: Its latents cannot have that size.
         """
         if size % self.reduction:
-            raise AdapterError(f"size must be a multiple of {self.reduction}, as the pipeline has it, got {size}")
+            raise AdapterError(f"size must be a multiple of {self.reduction} for this pipeline, got {size}")
         if self.most and size > self.most:
-            raise AdapterError(f"size must be at most {self.most}, where the pipeline's network ends, got {size}")
+            raise AdapterError(f"size must be at most {self.most}, the limit of the pipeline's network, got {size}")
         return size or self.side
 
 
@@ -77,8 +77,8 @@ def locate(model: str | Path, index: str = INDEX) -> Path:
         return folder
     if name.count("/") == 1 and not name.startswith((".", "/", "~")) and not Path(name).exists():
         raise WeightsNotFound(
-            f"no pre-trained model at '{name}': there is no such folder, and nothing is downloaded by itself. If this "
-            f"is a name on the hub of Hugging Face, 'hf download {name}' fetches it"
+            f"no pre-trained model at '{name}': there is no such folder, and nothing is downloaded automatically. If "
+            f"it is a name on the Hugging Face Hub, run 'hf download {name}'"
         )
     raise WeightsNotFound(
         f"no pre-trained model at '{name}': give a folder that save_pretrained has written, or the name of a model "
@@ -108,7 +108,7 @@ def check_parts(folder: Path, parts: Sequence[str]) -> None:
         if isinstance(made_of, list) and (
             part == "_class_name" or any(name not in LIBRARIES for name in made_of[:1]) or _asks(folder / part, made_of)
         ):
-            raise AdapterError(f"the pipeline at '{folder}' has a {part} of its own code, which is not run")
+            raise AdapterError(f"the pipeline at '{folder}' has a {part} with custom code, which is never run")
     for part in parts:
         if not any(index.get(part) or ()) or not _files_of(folder, part):
             raise AdapterError(f"the pipeline at '{folder}' has no {part}: it needs {', '.join(parts)}")
@@ -165,7 +165,7 @@ def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
         if "trust_remote_code" not in str(error):
             raise
         raise AdapterError(
-            f"the model in {folder} needs its own code, which is not run: give one that transformers knows"
+            f"the model in {folder} needs custom code, which is never run: give a model that transformers supports"
         ) from error
 
 
@@ -212,7 +212,7 @@ def digest_of(folder: Path, parts: Sequence[str]) -> str:
             if path.suffix == ".safetensors":
                 safe_open(path, "pt")
         except SafetensorError as error:
-            raise AdapterError(f"{path} holds no whole weights: {in_one_line(error, 150)}") from error
+            raise AdapterError(f"{path} holds incomplete or corrupt weights: {in_one_line(error, 150)}") from error
         with path.open("rb") as file:
             digest.update(hashlib.file_digest(file, "sha256").digest())
     return digest.hexdigest()[:16]
@@ -222,8 +222,8 @@ def expect(model: str, digest: str, expected: str) -> None:
     """Refuse a model with another digest than the expected one; an empty one stands for any."""
     if expected and digest != expected:
         raise WeightsNotFound(
-            f"the pipeline at '{model}' is another than the run's: its digest is {digest}, expected {expected}; give "
-            "the folder of the run's own with --model, or start a new run"
+            f"the pipeline at '{model}' differs from the run's: its digest is {digest}, expected {expected}. Give the "
+            "run's pipeline with --model, or start a new run"
         )
 
 

@@ -1,4 +1,4 @@
-"""Diffusions of pixels, from a local folder: a noise model whose latents are the images themselves."""
+"""Pixel-space diffusion models, loaded from a local folder. Their latents are the images themselves."""
 
 from __future__ import annotations
 
@@ -37,7 +37,8 @@ class PixelDiffusion(Adapter):
         channels, side = unet["in_channels"], unet["sample_size"]
         if channels not in (1, 3) or unet.get("num_class_embeds") or not isinstance(side, int):
             raise AdapterError(
-                f"the pipeline at '{folder}' has a network that takes more than square images with 1 or 3 channels"
+                f"the pipeline at '{folder}' is not supported: its network must be unconditional and take square "
+                "images with 1 or 3 channels"
             )
         schedule = read_scheduler(scheduler_in(folder))[0]
         reduction = 2 ** (len(unet["block_out_channels"]) - 1)
@@ -62,7 +63,7 @@ class PixelDiffusion(Adapter):
     def prompt(self, text: str = "") -> None:
         """Nothing: the network reads no text."""
         if text:
-            raise AdapterError(f"this network reads no prompt, got {text!r}")
+            raise AdapterError(f"this network takes no prompt, got {text!r}")
 
     def eps(self, z: Tensor, t: Tensor, cond: None = None) -> Tensor:
         """Noise in images z (B, C, H, W) at indices t (B,)."""

@@ -1,4 +1,4 @@
-"""Pre-trained pipelines for experiments: found, looked at and pinned by their digest before anything runs.
+"""Pre-trained pipelines for experiments: located, inspected and pinned by their digest before anything runs.
 
 What a run depends on is the digest of a pipeline, a hash of its weights and settings; the folder is only where it lies.
 A run may go on elsewhere with a copy in another folder, and another model in the same folder is noticed.
@@ -72,7 +72,7 @@ def _look_at(folder: Path) -> Pipeline:
         pipeline: Pipeline = adapter_for(folder).look_at(folder)
         return pipeline
     except KeyError as error:
-        raise AdapterError(f"the pipeline at '{folder}' has settings that do not say {error}") from error
+        raise AdapterError(f"the configuration of the pipeline at '{folder}' lacks the key {error}") from error
 
 
 def location_of(model: str) -> str:

@@ -40,9 +40,9 @@ class Schedule:
         """Check the order of the alphas."""
         values = [self.final_alpha, *self.alphas]
         if not self.alphas or not all(0 < alpha <= 1 for alpha in values):
-            raise ScheduleError("a schedule has at least one alpha, and each lies in (0, 1]")
+            raise ScheduleError("a schedule needs at least one alpha, and each must lie in (0, 1]")
         if any(later >= earlier for earlier, later in zip(self.alphas, self.alphas[1:], strict=False)):
-            raise ScheduleError("the alphas of a schedule decrease strictly")
+            raise ScheduleError("the alphas of a schedule must decrease strictly")
         if self.final_alpha < self.alphas[0]:
             raise ScheduleError(
                 f"final_alpha {self.final_alpha:g} is below the first alpha {self.alphas[0]:g}: "

@@ -1,4 +1,4 @@
-"""Stable Cascade from a local folder: a noise model of small latents, and what turns them into images.
+"""Stable Cascade from a local folder: its prior, a noise predictor on small latents, and its decoder.
 
 The prior ("stage C") draws latents of 24 x 24 for an image of 1024 pixels, given a text and the embedding of an
 image. The decoder pipeline makes the image. Gradients do not go through it: for them the previewer, a small network
@@ -42,7 +42,7 @@ LEAST = 1e-4  # alpha, of the authors
 
 
 class Prompt(NamedTuple):
-    """What the prior gets of a text and an image.
+    """The embeddings of a text and an image, as the prior takes them.
 
     Attributes:
         words: (1, tokens, width).
@@ -121,7 +121,7 @@ class StableCascade:
         for part in OTHERS:
             if not (folder / part).exists():
                 raise AdapterError(
-                    f"the pipeline at '{folder}' has no {part}. What it needs beside the prior comes with: hf download "
+                    f"the pipeline at '{folder}' has no {part}. Get the parts other than the prior with: hf download "
                     f"stabilityai/stable-cascade --include 'decoder/*' --include 'vqgan/*' --include {OTHERS[-1]} "
                     f"--local-dir {folder}"
                 )

@@ -109,8 +109,9 @@ class StableDiffusion(Adapter):
         z = super().encode(x)
         if not z.requires_grad and float(z.std()) > 3:
             raise AdapterError(
-                f"latents have a standard deviation of {float(z.std()):.3g} where about 1 is expected: is the VAE's "
-                f"scaling factor {self.vae.config.scaling_factor:g} the one that it was trained with, or applied twice?"
+                f"latents have a standard deviation of {float(z.std()):.3g}, expected about 1: check that the VAE's "
+                f"scaling factor {self.vae.config.scaling_factor:g} is the one that it was trained with, and is not "
+                "applied twice"
             )
         return z
 
@@ -135,12 +136,10 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
 
     prediction = scheduler.config.get("prediction_type", "epsilon")
     if prediction not in PREDICTIONS:
-        raise AdapterError(
-            f"prediction_type {prediction!r} is not known here: expected one of {', '.join(PREDICTIONS)}"
-        )
+        raise AdapterError(f"prediction_type {prediction!r} is not supported: expected one of {', '.join(PREDICTIONS)}")
     if not hasattr(scheduler, "alphas_cumprod"):
         raise AdapterError(
-            f"{type(scheduler).__name__} has no alphas_cumprod: it is no scheduler of a variance-preserving diffusion"
+            f"{type(scheduler).__name__} has no alphas_cumprod: use the scheduler of a variance-preserving diffusion"
         )
     ddim: Any = DDIMScheduler.from_config(scheduler.config, clip_sample=False, thresholding=False)
     try:
@@ -159,14 +158,14 @@ def _check_networks(pipeline: Any, folder: Path) -> None:
     unet, vae = pipeline.unet.config, pipeline.vae.config
     if unet.in_channels != vae.latent_channels or unet.out_channels != vae.latent_channels:
         raise AdapterError(
-            f"{name} has a UNet that takes {unet.in_channels} channels and gives {unet.out_channels}, and a VAE of "
-            f"{vae.latent_channels}: pipelines for inpainting, depth or upscaling do not fit, a text-to-image one does"
+            f"{name} has a UNet that takes {unet.in_channels} channels and gives {unet.out_channels}, and a VAE with "
+            f"{vae.latent_channels}: use a text-to-image pipeline, not one for inpainting, depth or upscaling"
         )
     for more in ("addition_embed_type", "class_embed_type"):
         if unet.get(more) is not None:
-            raise AdapterError(f"{name} has a UNet with {more} {unet[more]!r}: expected is Stable Diffusion 1 or 2")
+            raise AdapterError(f"{name} has a UNet with {more} {unet[more]!r}: expected Stable Diffusion 1 or 2")
     if not isinstance(unet.sample_size, int):
-        raise AdapterError(f"{name} has a UNet without sample_size, from which the size of images follows")
+        raise AdapterError(f"{name} has a UNet without sample_size, which is needed for the image size")
 
 
 def _digest(folder: Path, pipeline: Any) -> str:

@@ -33,8 +33,9 @@ class StableDiffusion3(Adapter):
         vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != vae["latent_channels"] or transformer["patch_size"] != 2:
             raise AdapterError(
-                f"the pipeline at '{folder}' has a transformer for {transformer['in_channels']} channels in patches of "
-                f"{transformer['patch_size']}, and a VAE of {vae['latent_channels']}: expected are as many, and 2"
+                f"the pipeline at '{folder}' has a transformer for {transformer['in_channels']} channels in patches "
+                f"of {transformer['patch_size']}, and a VAE with {vae['latent_channels']}: expected equal numbers of "
+                "channels, and patches of 2"
             )
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         most = transformer["pos_embed_max_size"] * 2 * reduction

@@ -1,4 +1,4 @@
-"""Stable Diffusion XL: the same kind of network with more inputs: the words of two encoders, and sizes of images."""
+"""Stable Diffusion XL: a latent diffusion model conditioned on two text encoders and on image sizes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SIZES = 6  # numbers that say how large an image was, where it was cut, and how 
 
 
 class Words(NamedTuple):
-    """What the network gets of a text.
+    """The embeddings of a text prompt, as the network takes them.
 
     Attributes:
         words: (1, tokens, width), of both encoders.
@@ -42,11 +42,12 @@ class StableDiffusionXL(StableDiffusion):
         added = SIZES * (unet.get("addition_time_embed_dim") or 0) + second["projection_dim"]
         if unet["in_channels"] != vae["latent_channels"] or unet.get("projection_class_embeddings_input_dim") != added:
             raise AdapterError(
-                f"the pipeline at '{folder}' is no text-to-image one: those for inpainting and refiners do not fit"
+                f"the pipeline at '{folder}' is not a text-to-image pipeline: inpainting pipelines and refiners are "
+                "not supported"
             )
         if vae.get("latents_mean") is not None or unet.get("time_cond_proj_dim") is not None:
             raise AdapterError(
-                f"the pipeline at '{folder}' scales its latents or its guidance in a way that is not known"
+                f"the pipeline at '{folder}' scales its latents or its guidance in a way that is not supported"
             )
         indices, reduction = len(read_scheduler(scheduler_in(folder))[0]), 2 ** (len(vae["block_out_channels"]) - 1)
         side, digest = unet["sample_size"] * reduction, digest_of(folder, PARTS)

@@ -1,6 +1,6 @@
 """Two networks that RB-Modulation needs beside Stable Cascade, from files as their authors distribute them.
 
-The previewer draws a small picture of latents. CSD, a CLIP image encoder with another projection, describes styles.
+The previewer draws a small image of latents. CSD, a CLIP image encoder with another projection, describes styles.
 
 References:
     [1] github.com/Stability-AI/StableCascade, ``modules/previewer.py``.

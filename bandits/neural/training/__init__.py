@@ -1,1 +1,1 @@
-"""Small models that are trained on the spot, and the cache of their weights."""
+"""Training of small models on demand, and the cache of their weights."""

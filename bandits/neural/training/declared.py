@@ -1,4 +1,4 @@
-"""How a recipe of a model is declared: by its settings alone.
+"""Declaration of a training recipe by its settings alone.
 
     register_recipe("my_net", Declared({"steps": 1000, ...}, load=MyRecipe, summary="..."))
 
@@ -20,7 +20,7 @@ __all__ = ["Declared", "changed"]
 
 @dataclass(frozen=True)
 class Declared:
-    """What is known of a recipe without loading its code.
+    """Metadata of a recipe, available without loading its code.
 
     Attributes:
         settings: Every setting with its value.

@@ -1,9 +1,9 @@
-"""The training loop, with checkpoints that a killed training goes on from.
+"""The training loop, with checkpoints from which a killed training resumes.
 
 What step s draws is a function of (seed, s), and a checkpoint holds weights, their average and the optimiser's state:
 a training that was killed ends at the same weights as one that was not.
 
-The code of `train` and `rate_at` is part of every model's key: after any change of it, even of a name, everybody's
+The code of `train` and `rate_at` is part of every model's key: after any change of it, even of a name, all
 models are trained anew.
 """
 

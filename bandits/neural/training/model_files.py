@@ -65,7 +65,7 @@ def digest_of(model: nn.Module) -> str:
 
 def damaged(path: Path, why: str) -> WeightsNotFound:
     """What to say of a file that cannot be used."""
-    return WeightsNotFound(f"cannot use {path} ({why}): remove it, and it is made anew")
+    return WeightsNotFound(f"cannot use {path} ({why}): remove it, and it will be rebuilt")
 
 
 @contextmanager
@@ -85,5 +85,5 @@ def locked(path: Path) -> Iterator[None]:
     except OSError as error:  # no folder, a disk that is full
         why = error.strerror or type(error).__name__
         raise UsageError(
-            f"{path.stem} is to be trained, and {path.parent} cannot be written to ({why}): set BANDITS_CACHE"
+            f"{path.stem} must be trained, but {path.parent} cannot be written to ({why}): set BANDITS_CACHE"
         ) from error

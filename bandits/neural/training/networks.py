@@ -1,4 +1,4 @@
-"""One network of any architecture for every replication, all trained at once.
+"""Batched training: one network of any architecture per replication, all trained together.
 
     nets = Networks(lambda: nn.Sequential(nn.Linear(64, 32), nn.ReLU(), nn.Linear(32, 10)), batch.noise("weights"))
 

@@ -1,4 +1,4 @@
-"""What a recipe is: data, a network and a loss, as plain functions of the settings.
+"""Training recipes: data, a network and a loss, as plain functions of the settings.
 
 Data are a tensor (N, ...), or a tuple of tensors with N rows each, such as images and their labels, or tokens and their
 lengths. Where they come from is a setting like any other, so that one recipe serves several data sets.
@@ -59,7 +59,7 @@ class Draws:
 
 
 class Recipe(Protocol):
-    """How a model is trained: plain functions of the settings."""
+    """A training recipe: plain functions of the settings."""
 
     @property
     def name(self) -> str:

@@ -1,9 +1,9 @@
-"""Models that are trained on the spot, and the cache of their weights.
+"""Models that are trained on demand, and the cache of their weights.
 
     model = trained("my_net", seed=1).model
 
-Weights lie under a key made of the recipe's code, the data, the settings and the seed: whoever asks for the same model
-gets it from there. The folder is `bandits.io.store.cache.cache_folder`; it holds safetensors and JSON, nothing else.
+Weights are stored under a key made of the recipe's code, the data, the settings and the seed, so the same model is
+trained only once. The folder is `bandits.io.store.cache.cache_folder`; it holds safetensors and JSON, nothing else.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ CPU = torch.device("cpu")
 
 @dataclass(frozen=True)
 class Trained:
-    """A trained model, and what is known of it.
+    """A trained model with its metadata.
 
     Attributes:
         model: The model, frozen, with averaged weights.
@@ -135,7 +135,7 @@ class _Entry:
         except RuntimeError as error:
             raise damaged(self.weights_file, "holds another model") from error
         if (digest := digest_of(model)) != facts["digest"]:
-            why = f"has the digest {digest}, and {self.facts_file.name} says {facts['digest']}"
+            why = f"has the digest {digest}, but {self.facts_file.name} says {facts['digest']}"
             raise damaged(self.weights_file, why)
         return Trained(model.eval().requires_grad_(False), self.key, facts)
 
@@ -157,7 +157,8 @@ class _Entry:
         for name, (value, most) in gates.items():
             if settings == dict(recipe.settings) and not value <= most:
                 raise PlayError(
-                    f"'{recipe.name}' with seed {seed} is too poor to use: {name} {value:.4g}, at most {most:g}"
+                    f"'{recipe.name}' with seed {seed} failed its quality check: {name} is {value:.4g}, expected at "
+                    f"most {most:g}"
                 )
         facts = {
             "recipe": recipe.name,

@@ -1,4 +1,4 @@
-"""The training of a model as a job: its log is the loss, and what the trained model was measured to be."""
+"""Training of a model as a job. Its log holds the loss and the quality checks of the trained model."""
 
 from __future__ import annotations
 
@@ -119,4 +119,4 @@ class TrainingJob(Job):
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Refuse: a training is not run twice."""
-        raise PlayError(f"{self.label} is not replayed: trials name the weights that they used")
+        raise PlayError(f"{self.label} is not replayed: trials record the weights that they used")

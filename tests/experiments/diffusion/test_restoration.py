@@ -277,7 +277,7 @@ def test_zero_fill_leaves_zero_where_nothing_was_seen():
         (RestoreDigits, {"method": "dps", "options": {"gamma": 0.1}}, "dps .*'gamma'.*omega"),
         (RestoreDigits, {"options": {"steps": 5}}, "psld takes no option 'steps'"),
         (RestoreDigits, {"part": "train"}, "'test' or 'validation'"),
-        (RestoreDigits, {"training": 0.0}, "share of the recipes' steps"),
+        (RestoreDigits, {"training": 0.0}, "fraction of the recipes' steps"),
         (RestoreMixture, {"chains": 1}, "chains .*2"),
     ],
 )

@@ -107,9 +107,9 @@ def test_days_of_temperatures_begin_at_midnight_and_the_short_day_is_left_out():
 def test_what_is_not_there_is_said(monkeypatch):
     with pytest.raises(BadParameter, match="Did you mean 'stocks'"):
         load_series("stokcs")
-    with pytest.raises(BadParameter, match="must have 24 moments"):
+    with pytest.raises(BadParameter, match="must have 24 time steps"):
         load_series("temperatures", 12)
-    with pytest.raises(BadParameter, match="no two windows"):
+    with pytest.raises(BadParameter, match="each need two windows"):
         load_series("stocks", 400)
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     with pytest.raises(UsageError, match=re.escape(install_command("neural"))):

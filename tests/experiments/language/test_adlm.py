@@ -70,7 +70,7 @@ def test_the_training_loss_is_the_bound_and_the_anchors_share():
 
 def test_texts_that_no_model_knows_are_refused():
     for text in ((1, 0, 2), (1, 0, 3), (-1, 0, 0)):
-        with pytest.raises(TokenError, match=r"must lie in 0 \.\. 1, got .*: 2 hides one"):
+        with pytest.raises(TokenError, match=r"must lie in 0 \.\. 1, got .*: 2 is the mask token"):
             bound(LANGUAGE.denoise, text, steps=3)
     for texts in ({(0, 1): 0.5, (1,): 0.5}, {(0, -1): 1.0}, {(0, 1): 0.5}, {(0, 1): 1.5, (1, 1): -0.5}):
         with pytest.raises(TokenError, match=r"same length|add up to 1"):
@@ -244,7 +244,7 @@ def test_a_passage_stands_between_the_tokens_that_the_model_expects():
 
 @pytest.mark.parametrize(
     ("model", "says"),
-    [(".", "save_pretrained"), ("owner/name", "'hf download owner/name' fetches it")],
+    [(".", "save_pretrained"), ("owner/name", "run 'hf download owner/name'")],
 )
 def test_where_no_model_is_it_says_how_to_get_one(model, says):
     with pytest.raises(BadParameter, match=says):

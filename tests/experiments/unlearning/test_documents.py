@@ -181,4 +181,4 @@ def test_a_model_that_predicts_no_words_is_refused(bandits, tmp_path):
     bert().bert.save_pretrained(tmp_path / "model")
     ran = bandits("run", "unlearning_text", "--model", tmp_path / "model", "--out", tmp_path / "run")
     assert ran.code == 2
-    assert "is a BertModel, which predicts no words" in ran.err.splitlines()[-1]
+    assert "is a BertModel, which has no language-model head" in ran.err.splitlines()[-1]

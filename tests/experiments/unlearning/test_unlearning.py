@@ -167,7 +167,7 @@ def test_a_method_has_its_plan_whatever_the_number_of_steps(steps, last, before)
         ("minnorm_og", {"every": 0}, "every .*least 1"),
         ("minnorm_og", {"samples": 2.5}, "samples .*least 1"),
         ("npo", {"beta": 0}, "beta .*above 0"),
-        ("ridge", {"decay": 2.0}, "decay is a share"),
+        ("ridge", {"decay": 2.0}, "decay must be a fraction"),
     ],
 )
 def test_options_that_make_no_sense_are_refused_before_the_start(method, options, says):
@@ -178,7 +178,7 @@ def test_options_that_make_no_sense_are_refused_before_the_start(method, options
 def test_requests_that_make_no_sense_are_refused():
     asked = request()
     x, y = asked.kept
-    with pytest.raises(BadParameter, match=r"sample 0 .*kept"):
+    with pytest.raises(BadParameter, match=r"sample 0 .*also in the retain set"):
         Request(asked.nets, (x, y), (x[:, 2:4], y[:, 2:4]), Labels(3, 2), noise(), steps=1)
     nothing = Request(asked.nets, (x, y), (x[:, :0], y[:, :0]), Labels(3, 2), noise(), steps=1)
     before = asked.theta().detach().clone()

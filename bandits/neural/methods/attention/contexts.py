@@ -1,4 +1,4 @@
-"""Contexts to learn from: examples of a random function, and a query.
+"""Contexts for in-context regression: examples of a random function, and a query.
 
 With w a random direction, l, l1, l2 and b uniform on [-L, L]:
 

@@ -1,4 +1,4 @@
-"""What needs no learning over contexts: least squares, and a window chosen in each context by itself."""
+"""Baselines that learn nothing across contexts: least squares, and a window cross-validated in each context."""
 
 from __future__ import annotations
 

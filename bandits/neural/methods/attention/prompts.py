@@ -1,4 +1,4 @@
-"""The same contexts as prompts for a transformer of the library transformers, such as GPT-2 (after Garg et al. 2022).
+"""In-context regression with a Hugging Face transformer, such as GPT-2 (after Garg et al. 2022).
 
     body = AutoModel.from_pretrained(FOLDER)    # or small_gpt2()
     reader = Prompted(body, d=10)

@@ -59,7 +59,7 @@ class SoftmaxAttention(nn.Module):
 
 
 class LinearAttention(SoftmaxAttention):
-    """The same without the softmax."""
+    """Linear attention: `SoftmaxAttention` without the softmax."""
 
     def forward(self, x: Tensor, y: Tensor, q: Tensor) -> Tensor:
         """Predictions for C queries, as `Window`."""

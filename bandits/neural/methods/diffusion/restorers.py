@@ -1,4 +1,4 @@
-"""Methods that restore images, by name: their parameters, and how a plug-in adds one, or an operator.
+"""Registry of methods for inverse problems: their parameters, and how a plug-in adds a method or an operator.
 
 Nothing here needs torch.
 """

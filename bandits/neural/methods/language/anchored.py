@@ -1,4 +1,4 @@
-"""ADLM: masked diffusion that first looks for the words that decide the rest (Rout et al. 2025).
+"""ADLM, the anchored diffusion language model: it first predicts the tokens that decide the rest (Rout et al. 2025).
 
 Two networks stand one behind the other. The *anchor network* y reads the text with its masks; the *denoiser* x reads
 nothing but the logits of y. Important words, the anchors A(x), are rare ones: they stand in their text at most tau

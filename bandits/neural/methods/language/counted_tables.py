@@ -1,4 +1,4 @@
-"""Why anchors could help, with tables in place of networks (Rout et al. 2025, Proposition 4.4).
+"""Anchoring with count tables in place of networks (Rout et al. 2025, Proposition 4.4).
 
 A *star*: the first of five tokens decides how often each of the others comes. A model that looks at all tokens before
 a token has 6^5 - 1 = 7775 numbers to learn from counts; one that looks at the anchor alone has 125, and needs fewer
@@ -17,7 +17,7 @@ _TOKENS, _LEAVES, _SMOOTHING = 6, 4, 0.5
 
 
 class Star:
-    """A language of five tokens, each of six.
+    """A language of texts with five tokens, from a vocabulary of six.
 
     Args:
         random: Draws how often each token comes.

@@ -1,4 +1,4 @@
-"""Transformers that sort passages: a small one with random weights, adapters, and a last layer."""
+"""Transformers for text classification: a small one with random weights, LoRA adapters, and a linear head."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Small languages, where every text can be counted: what a denoiser's bound and its sampler really give.
+"""Small languages whose texts can be enumerated: exact values of a denoiser's bound and its sampler's distribution.
 
 q = Language({(1, 0, 0): 0.9, (0, 1, 1): 0.1})
 bound(q.denoise, (1, 0, 0), steps=10)          # NELBO of a text
@@ -35,7 +35,7 @@ class Language:
 
     def __init__(self, texts: Mapping[Text, float]) -> None:
         if len({len(text) for text in texts}) != 1 or min(map(min, texts)) < 0:
-            raise TokenError("the texts of a language have the same length, and tokens that count from 0")
+            raise TokenError("the texts of a language must have the same length, and non-negative tokens")
         if min(texts.values()) < 0 or not math.isclose(sum(texts.values()), 1, abs_tol=1e-6):
             raise TokenError(f"the probabilities of the texts must add up to 1, got {sum(texts.values()):g}")
         self.texts = torch.tensor(list(texts))
@@ -79,7 +79,7 @@ def _views(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Ten
     text = torch.tensor(x)
     mask = denoise(torch.zeros_like(text)).shape[-1] - 1
     if not 0 <= min(x) <= max(x) < mask:
-        raise TokenError(f"the tokens of a text must lie in 0 .. {mask - 1}, got {x}: {mask} hides one")
+        raise TokenError(f"the tokens of a text must lie in 0 .. {mask - 1}, got {x}: {mask} is the mask token")
     for pattern in product((False, True), repeat=len(x)):
         hidden, k = torch.tensor(pattern), sum(pattern)
         if k:

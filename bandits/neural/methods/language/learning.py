@@ -1,4 +1,4 @@
-"""How the language models are trained, and judged by texts that they have not seen."""
+"""Training of the language models, and their evaluation on held-out texts."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _APPEARS_IN = 64  # steps, at most, in which masked diffusion writes a text
 
 
 class Wanted(Protocol):
-    """Which model to train, and how: what `LanguageModel` was given."""
+    """The model to train and its hyperparameters, as given to `LanguageModel`."""
 
     method: str
     gamma: float

@@ -1,4 +1,4 @@
-"""Masked diffusion of text (MDLM, Sahoo et al. 2024): tokens are hidden one by one, a network learns to find them.
+"""Masked diffusion language model (MDLM, Sahoo et al. 2024): tokens are masked, and a network learns to predict them.
 
 At time t a token is still there with probability alpha_t = 1 - t; else the mask m stands in its place. From t back to
 an earlier s, a hidden token is found with probability (t - s) / t, and drawn from what the network predicts. The

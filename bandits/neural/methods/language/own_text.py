@@ -1,4 +1,4 @@
-"""Tokens of a text of one's own: its characters, or what the tokenizer of a pre-trained model makes of it."""
+"""Tokenisation of your own text: by character, or by the tokenizer of a pre-trained model."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Passages of text with their subjects, to learn from and to judge by."""
+"""Passages of text labelled by subject, for training and testing."""
 
 from __future__ import annotations
 

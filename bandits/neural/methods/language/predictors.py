@@ -1,4 +1,4 @@
-"""Pre-trained models that predict tokens: the next one, as GPT-2 does, or hidden ones, as BERT does."""
+"""Pre-trained language models: causal ones, such as GPT-2, and masked ones, such as BERT."""
 
 from __future__ import annotations
 
@@ -89,7 +89,8 @@ def check_predicts(folder: str) -> None:
         raise BadParameter(f"the model in {folder} cannot be loaded: {in_one_line(error, 200)}") from error
     if not any(name.endswith(("MaskedLM", "CausalLM", "LMHeadModel")) for name in known):
         raise BadParameter(
-            f"the model in {folder} is a {known[0]}, which predicts no words: give a causal or masked language model"
+            f"the model in {folder} is a {known[0]}, which has no language-model head: give a causal or masked "
+            "language model"
         )
 
 
@@ -104,11 +105,11 @@ def check_tokens(passage: Sequence[int], tokenizer: Any, config: Any, around: in
         raise TokenError(f"a passage has {len(passage)} tokens, expected 1 to {longest}: change the length")
     if max(passage) >= config.vocab_size:
         raise TokenError(
-            f"the tokenizer has token {max(passage)}, and the model knows {config.vocab_size}: they do not belong "
-            "together"
+            f"the tokenizer gives token {max(passage)}, but the model's vocabulary has {config.vocab_size}: use the "
+            "model's own tokenizer"
         )
     if finds_hidden_words(config) and tokenizer.mask_token_id in passage:
-        raise TokenError(f"the text contains {tokenizer.mask_token}, which stands for a hidden word: remove it")
+        raise TokenError(f"the text contains {tokenizer.mask_token}, which is the mask token: remove it")
 
 
 @lru_cache(maxsize=1)

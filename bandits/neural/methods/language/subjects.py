@@ -1,4 +1,4 @@
-"""Text by subject: what Python and SciPy say of their own functions, or files of your own."""
+"""Text by subject: the documentation of Python and SciPy functions, or files of your own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Texts to learn from: a made-up language whose entropy is known, and pieces of a long text."""
+"""Training texts: a synthetic language whose entropy is known, and pieces of a long text."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _AT_ONCE = 2**24  # counts of pairs
 
 
 class Texts(Protocol):
-    """Where texts come from, for each of B replications.
+    """A source of texts for each of B replications.
 
     Attributes:
         tokens: How many tokens there are, K, with the mask, which is the last.
         spell: How each token of a text is written.
-        entropy: Nats per token, (B,); the least that any model can reach. NaN where nobody knows it.
+        entropy: Nats per token, (B,); the least that any model can reach. NaN where it is unknown.
     """
 
     tokens: int
@@ -94,7 +94,7 @@ class Tokens(NamedTuple):
 
 
 class Pieces:
-    """Pieces of a long text: one in ten to judge by, the others to learn from.
+    """Pieces of a long text: one in ten for testing, the others for training.
 
     Args:
         long: The text.

@@ -1,4 +1,4 @@
-"""Small transformers: those of masked diffusion see all of a text, an autoregressive one what came before."""
+"""Small transformers: bidirectional ones for masked diffusion, and a causal one for autoregression."""
 
 from __future__ import annotations
 

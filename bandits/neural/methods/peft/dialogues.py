@@ -1,4 +1,4 @@
-"""Dialogues of people with different personas, and which of several replies was theirs, as in ConvAI2.
+"""Response selection in persona dialogues, as in ConvAI2: which of several replies was the speaker's.
 
 A file has numbered lines, which begin with 1 in each dialogue: first what the speaker says of themselves, then turns.
 A turn has what was said to them, their reply, and replies to choose from, with theirs among them:
@@ -36,7 +36,7 @@ _ASKED = 16  # of those that were held out
 
 
 class Turn(NamedTuple):
-    """What was said so far, and the replies to choose from, the right one first."""
+    """The dialogue so far and the candidate replies, the correct one first."""
 
     before: str
     replies: list[str]
@@ -93,7 +93,7 @@ def speakers(text: str) -> list[list[Turn]]:
         heard, reply, *_, choice = rest.split("\t")
         others = [candidate for candidate in choice.split("|") if candidate != reply]
         if not turn_number.isdigit() or len(others) in (0, len(choice.split("|"))):
-            raise BadParameter(f"text: line {number} of {text} has no replies to choose from, the right one among them")
+            raise BadParameter(f"text: line {number} of {text} needs candidate replies that include the correct one")
         history.append(heard)
         turns.append(Turn(" ".join(history), [reply, *others]))
         history.append(reply)

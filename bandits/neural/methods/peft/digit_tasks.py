@@ -45,7 +45,7 @@ class TaskSet:
 
 @dataclass(frozen=True)
 class Suite:
-    """Tasks to retrain on, and new tasks: what can be learnt from, and the test."""
+    """Tasks to retrain on, and new tasks with their training and test data."""
 
     train: TaskSet
     new: TaskSet

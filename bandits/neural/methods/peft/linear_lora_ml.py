@@ -1,4 +1,4 @@
-"""LoRA-ML on linear tasks, and what it is measured against.
+"""LoRA-ML (meta-learning for LoRA fine-tuning) on linear tasks, and its baselines.
 
 Paper: "Meta-Learning Adaptable Foundation Models" (later "Provable Meta-Learning with Low-Rank Adaptations"). Steps and
 constants are those of the authors' released code.
@@ -31,7 +31,7 @@ __all__ = ["Retrained", "fine_tune", "fine_tuning_rank", "least_squares", "lora_
 
 @dataclass(frozen=True)
 class Retrained:
-    """What LoRA-ML ends with: the best of its restarts.
+    """The result of LoRA-ML: the best of its restarts.
 
     Attributes:
         A: The base, (B, d, d): all that is kept for the new task.
@@ -48,7 +48,7 @@ def remarks(*, d: int, k: int, tasks: int) -> list[str]:
     """What the theory does not promise for such a setting, in words; empty where it promises recovery."""
     doubts = []
     if tasks == 1:
-        doubts.append("tasks=1: the base cannot be told from the only task's own part; use at least 3 tasks")
+        doubts.append("tasks=1: the base is not identifiable from one task; use at least 3 tasks")
     if tasks == 2:
         doubts.append(
             f"tasks=2: the base is found up to a matrix of rank {2 * k} only; fine-tune at rank 3k = {3 * k}, where "
@@ -56,7 +56,7 @@ def remarks(*, d: int, k: int, tasks: int) -> list[str]:
         )
     if d < 3 * k:
         doubts.append(
-            f"d={d} is less than 3k = {3 * k}: the tasks' own parts cannot be independent, nothing is promised"
+            f"d={d} is less than 3k = {3 * k}: the tasks' own parts cannot be independent, so no guarantee holds"
         )
     return doubts
 

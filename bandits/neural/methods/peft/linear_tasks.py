@@ -26,7 +26,7 @@ _BLOCK = 1000  # samples drawn at once
 
 @dataclass(frozen=True)
 class LinearTasks:
-    """The truth; the last task is the new one, which retraining never sees.
+    """The true parameters. The last task is the new one, which retraining never sees.
 
     Attributes:
         A: A*, (B, d, d).
@@ -44,7 +44,7 @@ class LinearTasks:
 
 @dataclass(frozen=True)
 class Statistics:
-    """What methods know of tasks, (B, ..., d, d), and the mean of |y|^2, (B, ...)."""
+    """Sufficient statistics of tasks, (B, ..., d, d), and the mean of |y|^2, (B, ...)."""
 
     S: Tensor
     C: Tensor

@@ -1,4 +1,4 @@
-"""Readers who each like half of the subjects, and what they have marked."""
+"""Personalisation tasks: simulated users ("readers") who each like half of the subjects, and their labels."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 
 __all__ = ["Group", "Likes", "Marks", "draw_readers"]
 
-_AT_ONCE = 8  # passages of each reader in a step
+_AT_ONCE = 8  # passages of each user in a step
 
 
 class Group(Protocol):
-    """T readers, with what they have said of texts."""
+    """T users, with their labels of texts."""
 
     def __len__(self) -> int:
         """How many."""
@@ -30,14 +30,14 @@ class Group(Protocol):
         """A few texts for each, (T, N, L), and whether they said yes, (T, N)."""
 
     def known(self, readers: Readers) -> float:
-        """How often models of these readers are right about others."""
+        """How often models of these users are right about others."""
 
 
 class Marks(NamedTuple):
-    """What T readers think of passages.
+    """The labels that T users give to passages.
 
     Attributes:
-        likes: 1 for each subject that a reader likes, else 0: (T, K).
+        likes: 1 for each subject that a user likes, else 0: (T, K).
         marked: The passages that each has marked, by number, (T, n).
     """
 
@@ -45,11 +45,11 @@ class Marks(NamedTuple):
     marked: Tensor
 
     def answers(self, subject: Tensor) -> Tensor:
-        """Whether each reader likes passages of these subjects (T, N) or (N,): 1 or 0, (T, N)."""
+        """Whether each user likes passages of these subjects (T, N) or (N,): 1 or 0, (T, N)."""
         return self.likes.gather(1, subject.expand(len(self.likes), subject.shape[-1]))
 
     def some(self, passages: Passages) -> Callable[[], tuple[Tensor, Tensor]]:
-        """What draws a few of the marked passages for each reader, (T, N, L), with the answers, (T, N)."""
+        """What draws a few of the marked passages for each user, (T, N, L), with the answers, (T, N)."""
 
         def draw() -> tuple[Tensor, Tensor]:
             order = torch.rand(self.marked.shape, device="cpu").argsort(1)[:, :_AT_ONCE]
@@ -61,7 +61,7 @@ class Marks(NamedTuple):
 
 @dataclass(frozen=True)
 class Likes:
-    """Readers who like some subjects.
+    """Users who like some subjects.
 
     Attributes:
         marks: What they think.
@@ -74,11 +74,11 @@ class Likes:
     asked: Passages
 
     def __len__(self) -> int:
-        """How many readers."""
+        """How many users."""
         return len(self.marks.likes)
 
     def draw(self) -> tuple[Tensor, Tensor]:
-        """A few of the marked passages for each reader."""
+        """A few of the marked passages for each user."""
         return self.marks.some(self.learn)()
 
     def known(self, readers: Readers) -> float:
@@ -89,15 +89,15 @@ class Likes:
 
 
 def draw_readers(noise: Noise, subjects: int, passages: int, groups: Sequence[tuple[int, int]]) -> list[Marks]:
-    """Draw groups of readers, and what each of them has marked.
+    """Draw groups of users, and what each of them has marked.
 
-    No two groups have a reader who likes the same subjects, as long as there are enough different ones.
+    No two groups have a user who likes the same subjects, as long as there are enough different ones.
 
     Args:
         noise: One stream.
         subjects: Number of subjects K, at least 4.
         passages: How many there are to mark.
-        groups: Number of readers, and of the passages that each marks; all of them at most.
+        groups: Number of users, and of the passages that each marks; all of them at most.
     """
     wanted = sum(count for count, _ in groups)
     halves = [tuple(sorted(noise.permutation(subjects)[0, : subjects // 2].tolist())) for _ in range(20 * wanted)]

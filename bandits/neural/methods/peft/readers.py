@@ -1,12 +1,12 @@
-"""One transformer for T readers: weights that all share, and weights that each reader has alone.
+"""Fine-tuning of one transformer for T users ("readers"): shared weights, and weights of each user.
 
 What adapts, and to whom, is all that the methods of `meta_lora_text` differ in:
 
     LoRA-ML:                min over W of sum_t min over theta_t of L_t(W, theta_t)
     standard retraining:    min over W of sum_t L_t(W)
-    then, for a new reader: min over theta of L(W, theta), with W kept
+    then, for a new user:   min over theta of L(W, theta), with W kept
 
-W are the weights of the transformer; theta_t is an adapter of the library ``peft`` and a last layer, for reader t.
+W are the weights of the transformer; theta_t is an adapter of the library ``peft`` and a last layer, for user t.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ PARTS = ("transformer", "adapter", "last layer")
 
 
 class Readers:
-    """T readers, each of whom says yes or no to passages.
+    """T users, each of whom says yes or no to passages.
 
     Args:
         transformer: A model of the library transformers, which is copied.
-        count: Number of readers T.
-        own: Which of `PARTS` each reader has alone.
+        count: Number of users T.
+        own: Which of `PARTS` each user has alone.
         rank: Of the adapters.
     """
 
@@ -49,7 +49,7 @@ class Readers:
         self.own = {name: _copies(name, w, count) for name, w in self._model.named_parameters() if _part(name) in own}
 
     def __call__(self, passages: Tensor) -> Tensor:
-        """What each reader says of passages of its own (T, N, L): logits (T, N)."""
+        """What each user says of passages of its own (T, N, L): logits (T, N)."""
         with sdpa_kernel(SDPBackend.MATH):  # the faster kernels of attention know no vmap
             logits: Tensor = vmap(lambda own, x: functional_call(self._model, own, (x,)))(self.own, passages)
         return logits[..., 0]
@@ -60,7 +60,7 @@ class Readers:
         Args:
             draw: Called at each step.
             steps: Number of steps.
-            lr: Learning rate of what each reader has alone; with 0 it stays as it is.
+            lr: Learning rate of what each user has alone; with 0 it stays as it is.
             shared_lr: Learning rate of what all share; with 0 it stays as it is.
         """
         weights = [{"params": list(self.own.values()), "lr": lr}]
@@ -85,7 +85,7 @@ def _part(name: str) -> str:
 
 
 def _copies(name: str, weight: Tensor, count: int) -> Tensor:
-    """A copy for each reader; adapters start from random directions of their own, drawn as ``peft`` does."""
+    """A copy for each user; adapters start from random directions of their own, drawn as ``peft`` does."""
     copies = weight.detach().expand(count, *weight.shape).clone()
     if "lora_A" in name:
         for copy in copies:

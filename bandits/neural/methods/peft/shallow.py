@@ -42,7 +42,7 @@ class ShallowNet:
 
 @dataclass(frozen=True)
 class ShallowTasks:
-    """The truth; the last task is the new one."""
+    """The true parameters. The last task is the new one."""
 
     hidden: LinearTasks
     c: Tensor

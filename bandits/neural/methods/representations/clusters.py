@@ -1,4 +1,4 @@
-"""How well a representation keeps clusters; of B replications at once."""
+"""Metrics of how well a representation preserves clusters, for B replications at once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Images of digits as clusters, and the changes that leave a digit what it is."""
+"""Images of digits as clusters, and augmentations that preserve the digit."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@
 x and x+ are two augmentations of one sample, and x_i- are l augmentations of others. The loss rewards an f that does
 not change under augmentations and spreads what is left. Nothing in it asks that f keep the *clusters* of the data. It
 does so if the augmentations of a cluster's samples are close and intertwined, relative to what f can tell apart: then
-an f that splits the cluster also cuts through somebody's augmentations, which costs.
+an f that splits the cluster also cuts through the augmentations of some point, which costs.
 
 Embeddings have norm 1 here: points of the sphere, or corners of the cube {-1, 1}^m / sqrt(m). A paper that writes
 beta f(x).f(x+) for {-1, 1}^m has m times our product.
@@ -79,7 +79,7 @@ class Cube(nn.Module):
 
 
 class Waves(nn.Module):
-    """Random waves cos(w.x + b) as a first layer: the frequency says how close two points can be told apart.
+    """Random Fourier features cos(w.x + b) as a first layer. A higher frequency distinguishes closer points.
 
     Args:
         d: Dimension of x.

@@ -1,4 +1,4 @@
-"""What MinNorm-OG is compared with: the loss that each method follows at step t.
+"""Unlearning baselines of MinNorm-OG: the loss that each method minimises at step t.
 
 J is the mean loss, on what is kept (J_k) or on what is to be forgotten (J_f). The methods see the networks through
 losses only. Names and formulas are those of Block et al. (2025).

@@ -1,4 +1,4 @@
-"""Grey images in colours, such as digits of MNIST, and networks that learn from them."""
+"""Coloured versions of grey images, such as MNIST digits, and networks that learn from them."""
 
 from __future__ import annotations
 

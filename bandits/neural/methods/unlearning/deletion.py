@@ -1,4 +1,4 @@
-"""Passages that an adapter of a language model has learnt and must forget, and how to tell whether it has.
+"""Deletion requests for a LoRA adapter of a language model: passages to forget, and metrics of forgetting.
 
 Two adapters that never saw a passage predict it differently, so one passage says little. Two groups are compared,
 divided by lot: passages to forget, and new ones, which no adapter has seen. Let J be the mean loss on a group, less
@@ -29,7 +29,7 @@ __all__ = ["Deletion", "Left", "learn"]
 
 
 class Left(NamedTuple):
-    """What is left of the forgotten passages, and what it cost, in nats per token."""
+    """Remaining memory of the forgotten passages, and the cost of unlearning, in nats per token."""
 
     memory: Tensor
     harm: Tensor

@@ -1,4 +1,4 @@
-"""Forget documents that an adapter of a language model has learnt.
+"""Unlearning of documents from a fine-tuned adapter of a language model.
 
     model = with_lora(model, rank=8)    # or an adapter of your own: all weights with requires_grad are changed
     ...                                 # train it on your documents

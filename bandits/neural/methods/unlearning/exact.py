@@ -1,4 +1,4 @@
-"""Simplest models that never saw the forgotten data, where they are known exactly (Block et al. 2025).
+"""Exact unlearning solutions: the simplest models that never saw the forget set, where known (Block et al. 2025).
 
 Linear models, linear networks, and networks of two layers whose complexity is the number of their neurons.
 """

@@ -1,4 +1,4 @@
-"""The methods that studies of unlearning compare, and which options each runs with."""
+"""Unlearning methods by name, and the options of each."""
 
 from __future__ import annotations
 
@@ -114,7 +114,7 @@ class Method:
 
         if self.name == "minnorm_og" and float(request.loss(request.kept).detach().max()) > _FITTED:
             warnings.warn(
-                f"networks do not fit what is to be kept (loss over {_FITTED}): the theory of MinNorm-OG asks for that",
+                f"the networks do not fit the retain set (loss over {_FITTED}), which the theory of MinNorm-OG assumes",
                 stacklevel=2,
             )
         function = getattr(minnorm_og if self.name == "minnorm_og" else baselines, self._function)

@@ -1,4 +1,4 @@
-"""MinNorm-OG: forget by moving to the simplest network that still fits what is kept (Block et al. 2025).
+"""MinNorm-OG: unlearning by moving to the simplest network that still fits the retain set (Block et al. 2025).
 
 A large network theta fits all of its data, so the gradients of its loss vanish, on data to keep and on data to forget
 alike, and methods that follow them hardly move. But many networks fit the data to keep. The simplest of them, here the

@@ -1,4 +1,4 @@
-"""Images of one's own with their classes: a folder that has a subfolder for each class, as one makes of CIFAR-10."""
+"""Your own labelled images: a folder with a subfolder for each class, such as an export of CIFAR-10."""
 
 from __future__ import annotations
 

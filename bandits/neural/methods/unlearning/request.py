@@ -1,4 +1,4 @@
-"""What an unlearning method is given: trained networks, data to keep, data to forget, and how to read outputs."""
+"""An unlearning request: trained networks, the retain set, the forget set, and how to read outputs."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Samples = tuple[Tensor, Tensor]
 
 
 class Readout(Protocol):
-    """How to read what a network gives back for N inputs."""
+    """Interpretation of a network's outputs for N inputs."""
 
     def loss(self, output: Tensor, y: Tensor) -> Tensor:
         """Mean loss."""
@@ -86,7 +86,7 @@ class Request:
 
     Args:
         nets: Trained networks; a method changes their weights.
-        kept: What is still at hand of the data to keep.
+        kept: The part of the retain set that is still available.
         forgotten: The data to forget.
         readout: How to read the networks' outputs.
         noise: For methods that draw.
@@ -159,7 +159,7 @@ class Request:
             for i, row in enumerate(gone):
                 if row.tobytes() in known:
                     raise BadParameter(
-                        f"sample {i} of what is to be forgotten is kept, too: take it out of one of them"
+                        f"sample {i} of the forget set is also in the retain set: remove it from one of them"
                     )
 
 

@@ -1,4 +1,4 @@
-"""Options that `unlearning_tuning` chose for each method and study, with what it measured beside them.
+"""Hyperparameters that `unlearning_tuning` chose for each method and study, with their measured scores.
 
 From 4 networks of the quick size, the best of twenty: ``distance``, ``mean_error``, ``distance`` and ``by_colour``, of
 which more is better.

@@ -178,7 +178,7 @@ def test_data_that_does_not_fit_is_refused():
 
 
 def test_masks_of_all_or_nothing_are_warned_of():
-    with pytest.warns(UserWarning, match="no pixel at all"):
+    with pytest.warns(UserWarning, match="hides every pixel"):
         Inpainting(torch.zeros(1, 1, 8, 8), SHAPE)
     whole = Inpainting(torch.ones(1, 1, 8, 8), SHAPE)
     with pytest.warns(UserWarning, match="nothing to infer"):

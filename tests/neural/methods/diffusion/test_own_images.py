@@ -107,8 +107,8 @@ REFUSED = {
         lambda path: np.save(path, IMAGES[..., :2]),
         r"has the shape \(3, 8, 8, 2\): expected N x C x",
     ),
-    "photograph.npy": (lambda path: np.save(path, IMAGES[0].T), "one photograph or three grey images"),
-    "of_rows.npy": (lambda path: np.save(path, IMAGES[0, 0]), r"holds no tensor of images, but \(8, 3\)"),
+    "photograph.npy": (lambda path: np.save(path, IMAGES[0].T), "one colour image or three grey images"),
+    "of_rows.npy": (lambda path: np.save(path, IMAGES[0, 0]), r"holds no tensor of images; its tensors: \(8, 3\)"),
     "no.npy": (lambda path: np.save(path, IMAGES[:0]), r"has the shape \(0, 8, 8, 3\)"),
     "whole.npy": (lambda path: np.save(path, IMAGES.astype(int)), "holds int64: expected uint8, or floats"),
     "to_255.npy": (lambda path: np.save(path, IMAGES * 1.0), "0 to 255.*0 to 1"),
@@ -143,7 +143,7 @@ def test_what_is_no_set_of_images_is_refused_in_one_line(tmp_path, name):
 
 def test_an_image_that_is_cut_off_is_named(tmp_path):
     (tmp_path / "half.png").write_bytes(as_png(IMAGES[0])["bytes"][:-60])
-    with pytest.raises(BadParameter, match=r"half.png is cut off"):
+    with pytest.raises(BadParameter, match=r"half.png is truncated"):
         load_photographs([0], 8, str(tmp_path / "half.png"))
 
 

@@ -257,7 +257,7 @@ def test_infeasible_constraints_of_each_kind_are_found_before_sampling(members, 
 def test_sets_that_are_not_convex_are_refused_with_the_expression():
     with pytest.raises(ConstraintError, match=r"not convex by the rules of cvxpy.*1\.0 <= sigma_max"):
         Constraints(BARS, [sets.convex(lambda x: [cp.norm(x) >= 1], "far away")])
-    with pytest.raises(ConstraintError, match="no constraint of cvxpy"):
+    with pytest.raises(ConstraintError, match="not a cvxpy constraint"):
         Constraints(BARS, [sets.convex(lambda x: [cp.norm(x)])])
 
 
@@ -268,7 +268,7 @@ def test_sets_that_are_not_convex_are_refused_with_the_expression():
         (lambda: sets.half_spaces((2,), [[1.0, 2]], [0.0, 1.0]), ShapeError, "1 rows, but 2 bounds"),
         (lambda: sets.half_spaces((2,), [[0.0, 0]], [1.0]), ConstraintError, "a row of zeros"),
         (lambda: sets.equality((2,), [[1.0, 0]], [float("nan")]), ConstraintError, "finite"),
-        (lambda: sets.box((2,), 1.0, 0.0), ConstraintError, "lower side"),
+        (lambda: sets.box((2,), 1.0, 0.0), ConstraintError, "lower bound"),
         (lambda: sets.mean((3, 2), 0.0, 2), ShapeError, "no channel 2"),
         (lambda: sets.argmax_at((3, 2), 3), ShapeError, "from 0 to 2"),
         (lambda: Constraints((3, 2), [sets.mean((4, 1), 0.0)]), ShapeError, "made for samples of 4 entries"),

@@ -171,7 +171,7 @@ def test_guided_noise_can_get_back_its_spread():
 )
 @pytest.mark.parametrize("scale", [7.5, 0.0])
 def test_guidance_without_both_conditions_is_refused(scale, conditions, lacking):
-    with pytest.raises(BadParameter, match=f"scale {scale} .*, and {lacking} is not given"):
+    with pytest.raises(BadParameter, match=f"scale {scale} .*, but {lacking} is not given"):
         latent_dps(standard_normal(), CODEC, THREE, Y, noise(), SD, steps=2, scale=scale, **conditions)
 
 

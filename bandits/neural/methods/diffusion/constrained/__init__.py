@@ -1,1 +1,1 @@
-"""Sampling under constraints: CPS and what it is compared with."""
+"""Constrained sampling of time series: constrained posterior sampling (CPS) and its baselines."""

@@ -1,4 +1,4 @@
-"""Nearest points that a formula gives, for a whole batch at once, on any device.
+"""Closed-form projections, for a whole batch at once, on any device.
 
 Coordinates are the last axis throughout, and x is (B, n).
 """

@@ -1,4 +1,4 @@
-"""What the samplers of constrained series share: states in float64, a check before the first step, and the end.
+"""Shared code of the constrained samplers: states in float64, a check before the first step, and the final step.
 
 Whatever precision a network has, states and projections are float64, so that what is returned satisfies its constraints
 to rounding.

@@ -1,4 +1,4 @@
-"""Sets that a sample must lie in, as data.
+"""Constraint sets that a sample must lie in, as data.
 
 A sample x has some shape, usually (L, C): L moments of C channels. Its entries in C order are the n coordinates below.
 Numbers that differ from sample to sample (the mean that each must have, the position of its peak) are given as tensors
@@ -62,11 +62,11 @@ class LinearConstraint:
     def __post_init__(self) -> None:
         """Check the shapes, and that no row is empty."""
         if self.rows.dim() not in (2, 3) or self.bounds.dim() not in (1, 2):
-            raise ShapeError(f"{self.name}: rows are (m, n) or (B, m, n) and bounds (m,) or (B, m)")
+            raise ShapeError(f"{self.name}: rows must have shape (m, n) or (B, m, n), and bounds (m,) or (B, m)")
         if self.rows.shape[-2] != self.bounds.shape[-1]:
             raise ShapeError(f"{self.name}: {self.rows.shape[-2]} rows, but {self.bounds.shape[-1]} bounds")
         if not (torch.isfinite(self.rows).all() and torch.isfinite(self.bounds).all()):
-            raise ConstraintError(f"{self.name}: rows and bounds are finite numbers")
+            raise ConstraintError(f"{self.name}: rows and bounds must be finite numbers")
         if (self.rows.abs().amax(-1) == 0).any():
             raise ConstraintError(f"{self.name}: a row of zeros constrains nothing; leave it out")
 
@@ -101,7 +101,7 @@ class Ball:
 
 @dataclass(frozen=True, eq=False)
 class Convex:
-    """Whatever cvxpy accepts: a function from the variable, of the shape of a sample, to a list of constraints."""
+    """Any convex set that cvxpy accepts: a function from a variable of a sample's shape to a list of constraints."""
 
     name: str
     build: Callable[[Any], Sequence[Any]]
@@ -111,7 +111,7 @@ Member: TypeAlias = LinearConstraint | Ball | Convex
 
 
 class System(Protocol):
-    """Members put together: all linear rows of a batch, with the balls and the convex sets beside them."""
+    """An intersection of constraints: all linear rows of a batch, with its balls and convex sets."""
 
     shape: tuple[int, ...]
     size: int
@@ -145,7 +145,7 @@ def box(shape: Sequence[int], low: Number, high: Number, name: str = "box") -> B
         batch = value.shape[: max(0, value.dim() - len(shape))]
         sides.append(value.broadcast_to(*batch, *shape).reshape(*batch, n))
     if (sides[0] > sides[1]).any():
-        raise ConstraintError(f"{name}: the lower side lies above the upper side")
+        raise ConstraintError(f"{name}: the lower bound is above the upper bound")
     eye = torch.eye(n, dtype=torch.float64, device="cpu")
     both = sides[0] + sides[1]
     bounds = torch.cat([-sides[0].expand_as(both), sides[1].expand_as(both)], -1)
@@ -156,7 +156,7 @@ def ball(centre: Tensor, radius: Number, shape: Sequence[int], name: str = "ball
     """``|x - centre| <= radius`` for a centre of the shape of a sample, or of a batch."""
     value = _number(centre)
     if tuple(value.shape[-len(shape) :]) != tuple(shape):
-        raise ShapeError(f"{name}: a centre of shape {tuple(value.shape)} for samples of shape {tuple(shape)}")
+        raise ShapeError(f"{name}: a centre of shape {tuple(value.shape)} does not fit samples of shape {tuple(shape)}")
     size = _number(radius)
     if (size < 0).any():
         raise ConstraintError(f"{name}: the radius must not be negative")
@@ -177,7 +177,7 @@ def mean(shape: Sequence[int], value: Number, channel: int = 0) -> LinearConstra
 def mean_change(shape: Sequence[int], value: Number, channel: int = 0) -> LinearConstraint:
     """The mean of ``x[t + 1] - x[t]``, which is ``(x[L - 1] - x[0]) / (L - 1)``."""
     if shape[0] < 2:
-        raise ShapeError("a mean change needs at least two moments")
+        raise ShapeError("a mean change needs at least two time steps")
     moments = _moments(shape, channel)
     rows = (moments[-1:] - moments[:1]) / (shape[0] - 1)
     return LinearConstraint(f"mean change of channel {channel}", rows, _column(value), True)
@@ -222,7 +222,7 @@ def _column(value: Number) -> Tensor:
     """One bound: (1,), or (B, 1)."""
     number = _number(value)
     if number.dim() > 1:
-        raise ShapeError(f"a value is one number, or one per sample (B,), got shape {tuple(number.shape)}")
+        raise ShapeError(f"a value must be one number, or one per sample (B,), got shape {tuple(number.shape)}")
     return number.reshape(*number.shape, 1)
 
 
@@ -230,7 +230,7 @@ def _rows(shape: Sequence[int], rows: Number, name: str) -> Tensor:
     value = _number(rows)
     if value.shape[-1] != math.prod(shape):
         raise ShapeError(
-            f"{name}: a row has {value.shape[-1]} entries, a sample of shape {tuple(shape)} {math.prod(shape)}"
+            f"{name}: a row has {value.shape[-1]} entries, but a sample of shape {tuple(shape)} has {math.prod(shape)}"
         )
     return value
 
@@ -238,7 +238,7 @@ def _rows(shape: Sequence[int], rows: Number, name: str) -> Tensor:
 def _moments(shape: Sequence[int], channel: int) -> Tensor:
     """The rows that pick a channel: (L, n)."""
     if len(shape) != 2 or not 0 <= channel < shape[1]:
-        raise ShapeError(f"no channel {channel} in samples of shape {tuple(shape)}: (moments, channels)")
+        raise ShapeError(f"no channel {channel} in samples of shape {tuple(shape)}: expected (time steps, channels)")
     eye = torch.eye(math.prod(shape), dtype=torch.float64, device="cpu")
     return eye.reshape(*shape, -1)[:, channel]
 
@@ -246,7 +246,7 @@ def _moments(shape: Sequence[int], channel: int) -> Tensor:
 def _check_times(shape: Sequence[int], time: int | Tensor) -> Tensor:
     times = torch.as_tensor(time, dtype=torch.int64, device="cpu")
     if times.dim() > 1 or (times < 0).any() or (times >= shape[0]).any():
-        raise ShapeError(f"a time is one index, or one per sample (B,), from 0 to {shape[0] - 1}")
+        raise ShapeError(f"a time must be one index, or one per sample (B,), from 0 to {shape[0] - 1}")
     return times
 
 
@@ -259,7 +259,7 @@ def _others(shape: Sequence[int], time: int | Tensor, channel: int) -> Tensor:
     """The rows that pick every other moment: (L - 1, n), or (B, L - 1, n)."""
     times = _check_times(shape, time)
     if shape[0] < 2:
-        raise ShapeError("the position of an extreme needs at least two moments")
+        raise ShapeError("the position of an extreme needs at least two time steps")
     others = torch.arange(shape[0] - 1, device=times.device)
     index = others + (others >= times.unsqueeze(-1))
     return _moments(shape, channel)[index]

@@ -1,4 +1,4 @@
-"""Constraint sets as programs for cvxpy: any convex set, sample by sample, and what in it cannot hold together.
+"""Projection on any convex set with cvxpy, sample by sample, and diagnosis of infeasible constraints.
 
 One parametrised problem serves a whole structure: the point and the numbers that differ between samples are parameters
 (disciplined parametrised programming), so that cvxpy compiles it once. CLARABEL solves; what it does not bring to
@@ -95,7 +95,9 @@ class ConvexProgram:
                 if conflict := explain_conflict(self._owner, lane):
                     raise InfeasibleError(conflict)
                 tried = ", ".join(name for name, _ in SOLVERS)
-                raise ProjectionError(f"sample {lane}: none of {tried} solved the projection; the last said '{status}'")
+                raise ProjectionError(
+                    f"sample {lane}: none of {tried} solved the projection; the last status was '{status}'"
+                )
             solutions.append(np.asarray(self._x.value).reshape(-1))
         return torch.from_numpy(np.array(solutions).reshape(-1, points.shape[1])).to(flat.device)
 
@@ -147,7 +149,7 @@ def explain_conflict(constraints: System, lane: int) -> str | None:
     names = "; ".join(constraints.names[item] for item in subset)
     return (
         f"sample {lane}: no point satisfies all constraints; these exclude each other: {names}. "
-        f"They must be broken by at least {total:.3g} in total: relax one of them"
+        f"They must be violated by at least {total:.3g} in total: relax one of them"
     )
 
 
@@ -194,7 +196,7 @@ def _build(member: Convex, x: Any) -> list[Any]:
     for constraint in constraints:
         if not isinstance(constraint, cp.constraints.constraint.Constraint):
             raise ConstraintError(
-                f"{member.name}: {constraint!r} is no constraint of cvxpy; write one with <=, >= or =="
+                f"{member.name}: {constraint!r} is not a cvxpy constraint; write one with <=, >= or =="
             )
         if not constraint.is_dcp():
             raise ConstraintError(
@@ -213,8 +215,7 @@ def _excess_of(constraint: Any) -> Any:
     if isinstance(constraint, cp.constraints.Equality | cp.constraints.Zero):
         return cp.abs(constraint.expr)
     raise ConstraintError(
-        "no solver satisfied all constraints; which exclude each other is only known of <=, >= and ==, not of "
-        f"{constraint}"
+        f"no solver satisfied all constraints; conflicts can be diagnosed only for <=, >= and ==, not for {constraint}"
     )
 
 
@@ -234,4 +235,4 @@ def _run(problem: Any, excess: Callable[[], float]) -> str:
             return str(cp.OPTIMAL)
         if status == cp.INFEASIBLE:
             return status
-    return status if status != cp.OPTIMAL else "a solution that breaks the constraints"
+    return status if status != cp.OPTIMAL else "a solution that violates the constraints"

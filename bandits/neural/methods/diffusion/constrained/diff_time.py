@@ -1,4 +1,4 @@
-"""Guidance by what a series breaks, as DiffTime does (Coletta et al., NeurIPS 2023): a baseline of CPS.
+"""DiffTime: guidance by the constraint violation of a series (Coletta et al., NeurIPS 2023), a baseline of CPS.
 
     eps <- eps(z, t) + rho sqrt(1 - alpha) grad_z V(zhat0(z, t)),    then the step, then the known values
 

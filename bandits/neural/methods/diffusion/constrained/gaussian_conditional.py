@@ -57,7 +57,7 @@ def gaussian_conditional(
         BadParameter: The model is not Gaussian, or a constraint is not linear.
     """
     if not isinstance(model, GaussianEps) or constraints.program is not None:
-        raise BadParameter("the exact conditional law is only known for a Gaussian prior and linear constraints")
+        raise BadParameter("the exact conditional distribution needs a Gaussian prior and linear constraints")
     at_least("trajectories", trajectories, 1)
     constraints.require_batch(len(noise))
     constraints.require_feasible()
@@ -126,6 +126,8 @@ def _middle(walls: FloatArray, bounds: FloatArray) -> FloatArray:
     limits = [(None, None)] * n + [(0, 1)]
     solution = linprog([0.0] * n + [-1.0], np.hstack([walls, norms]), bounds, bounds=limits, method="highs")
     if solution.status != 0 or solution.x[-1] <= 0:
-        raise InfeasibleError("the constraints leave no room: the conditional law has no density to draw from")
+        raise InfeasibleError(
+            "the feasible set has no interior: the conditional distribution has no density to draw from"
+        )
     middle: FloatArray = solution.x[:n]
     return middle

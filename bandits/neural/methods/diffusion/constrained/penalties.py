@@ -1,4 +1,4 @@
-"""The nearest sample at a price for what it breaks: the step of CPS, with the penalty of its authors.
+"""Penalised projection: the step of CPS, with its authors' penalty on constraint violation.
 
     argmin_w  |w - x|^2 + weight * sum of violations
 
@@ -70,7 +70,7 @@ def nearest_penalised(
         if status == 1:
             nearest: FloatArray = point + way[:n]
             return nearest
-    raise ProjectionError(f"daqp found no nearest series with a penalty of weight {weight:g}: it said {status}")
+    raise ProjectionError(f"daqp failed to solve the penalised projection with weight {weight:g}: status {status}")
 
 
 def penalised_in_box(x: Tensor, low: Tensor, high: Tensor, weight: float) -> Tensor:

@@ -1,4 +1,4 @@
-"""An intersection of constraint sets: how far a sample breaks it, and the nearest sample that does not.
+"""An intersection of constraint sets: the violation of a sample, and its projection on the intersection.
 
 The nearest point of one ball, box or bar of prices, or of equalities alone, is a formula in torch. Any other set of
 linear rows goes to the library daqp, whose dual active-set method is exact to rounding and solves each sample on its
@@ -87,7 +87,7 @@ class Constraints:
     def require_batch(self, size: int) -> None:
         """Refuse a batch of another size than the one that the constraints are for."""
         if self.batch not in (None, size):
-            raise ShapeError(f"constraints of {self.batch} samples for a batch of {size}")
+            raise ShapeError(f"the constraints are for {self.batch} samples, got a batch of {size}")
 
     def violations(self, x: Tensor) -> Tensor:
         """How far each constraint is broken, in its own units: (B, M), zero where it holds."""

@@ -1,4 +1,4 @@
-"""Rejection: sample freely until the constraints happen to hold. Exact where it answers at all, and rarely does.
+"""Rejection sampling: draw unconstrained samples until the constraints hold. It is exact, but rarely succeeds.
 
 A set with an equality is met with probability zero, so that only a tolerance makes acceptance possible; the share of
 accepted draws is what this baseline is for.

@@ -1,4 +1,4 @@
-"""How close sampled series are to real ones, and how well they keep their constraints."""
+"""Metrics of sampled time series: distance to real ones, and constraint violation."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def violation_rate(constraints: Constraints, x: Tensor, tolerance: float = 1e-6)
 def change_sd(x: Tensor) -> Tensor:
     """Standard deviation of ``x[t + 1] - x[t]`` of each channel of series (B, L, C): (B, C)."""
     if x.shape[1] < 3:
-        raise FeatureError("the spread of changes needs at least three moments")
+        raise FeatureError("the spread of changes needs at least three time steps")
     return torch.diff(x, dim=1).std(1)
 
 

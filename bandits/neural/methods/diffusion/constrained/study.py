@@ -1,4 +1,4 @@
-"""What the experiment on constrained series asks, of whom, and how samples are judged.
+"""Constraints, samplers and metrics of the experiment on constrained time series.
 
 A reference is a window of the held-out part of a real series. The constraints are what all series of its kind satisfy
 (bars of prices, lowest below highest), and what the reference says of itself. A method sees the constraints alone.

@@ -1,4 +1,4 @@
-"""Exact draws of a Gaussian within linear constraints, as Hamiltonian Monte Carlo that bounces off the walls.
+"""Exact Hamiltonian Monte Carlo for a Gaussian truncated by linear constraints, with reflection at the boundary.
 
 In coordinates where the Gaussian is standard, a particle at z with velocity v moves along ``z cos t + v sin t``, which
 keeps its law without any step size; where it meets a wall ``f . z = g`` its velocity is reflected. After a quarter
@@ -39,7 +39,7 @@ def bounce(walls: FloatArray, bounds: FloatArray, z: FloatArray, velocities: Flo
     """
     bounces = _move(walls, bounds, walls @ walls.T, z, velocities, math.pi / 2, 2 * math.pi, _MOST_BOUNCES)
     if bounces < 0:
-        raise ArithmeticError("a particle is caught in a corner: the constraints leave no room")
+        raise ArithmeticError("Hamiltonian Monte Carlo is stuck in a corner: the constraints leave no room")
     return int(bounces)
 
 

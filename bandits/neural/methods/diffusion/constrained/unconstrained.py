@@ -1,4 +1,4 @@
-"""Plain sampling: what comes out when nobody asks for the constraints."""
+"""Unconstrained sampling: the baseline that ignores the constraints."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""Methods that invert and edit images with rectified flows, one short file each."""
+"""Image inversion and editing with rectified flows: RF-Inversion and its baselines, one file each."""

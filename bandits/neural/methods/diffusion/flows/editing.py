@@ -1,4 +1,4 @@
-"""What trials of editing share: methods by name, controls that need no sampler, and strokes to start from."""
+"""Shared code of the editing trials: methods by name, controls that need no sampler, and stroke paintings."""
 
 from __future__ import annotations
 

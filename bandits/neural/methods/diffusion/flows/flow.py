@@ -1,4 +1,4 @@
-"""What the samplers of rectified flows share: times, conditions, and a count of the network's calls.
+"""Shared code of the rectified-flow samplers: time grid, conditions, and a count of network evaluations.
 
     y_t = t noise + (1 - t) data,   u(y, t) = E[noise - data | y_t = y]
 
@@ -45,9 +45,11 @@ class Flow:
     ) -> None:
         real("scale", scale)
         if len(times) < 2 or times[0] != 1 or times[-1] != 0 or any(b >= a for a, b in pairwise(times)):
-            raise ScheduleError("the times of a flow decrease strictly from 1, which is noise, to 0, which is data")
+            raise ScheduleError("the times of a flow must decrease strictly from 1 (noise) to 0 (data)")
         if scale != 1 and cond is None:
-            raise BadParameter(f"scale {scale!r} weighs a condition, and cond is not given: give it, or scale=1")
+            raise BadParameter(
+                f"guidance scale {scale!r} needs a condition, but cond is not given: give it, or scale=1"
+            )
         self.model, self.times = model, list(pairwise(times))
         self.cond, self.uncond, self.scale = cond, uncond, scale
         self.forward = self.backward = 0

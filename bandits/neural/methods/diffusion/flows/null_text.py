@@ -25,7 +25,7 @@ __all__ = ["ByVectors", "null_text"]
 
 
 class ByVectors:
-    """A network that is told vectors instead of classes, so that a gradient can reach them: a `FlowModel`."""
+    """A `FlowModel` conditioned on embedding vectors instead of classes, so that they can be optimised."""
 
     def __init__(self, model: FlowUNet) -> None:
         self.model = model

@@ -1,1 +1,1 @@
-"""Inverse problems: PSLD, STSL and what they are compared with."""
+"""Inverse problems with diffusion priors: PSLD, STSL and their baselines."""

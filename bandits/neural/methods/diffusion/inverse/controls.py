@@ -1,4 +1,4 @@
-"""What no sampler is needed for: the measurement put back into place, and the best that a codec allows."""
+"""Controls that need no sampler: zero filling of the measurement, and the codec's reconstruction of the truth."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ def random_mask(noise: Noise, in_shape: tuple[int, ...], low: float = 0.3, high:
     The share is made exact by counting, and all channels share the mask, as in the code of PSLD.
     """
     if not 0 <= low <= high <= 1:
-        raise BadParameter(f"the hidden share lies in [low, high] within [0, 1], got [{low}, {high}]")
+        raise BadParameter(f"the masked fraction needs 0 <= low <= high <= 1, got [{low}, {high}]")
     pixels = in_shape[1:] if len(in_shape) == 3 else in_shape
     n = math.prod(pixels)
     hidden = ((low + (high - low) * noise.uniform(1)) * n).round()
@@ -41,7 +41,7 @@ def box_mask(in_shape: tuple[int, ...], size: int) -> Tensor:
 def gaussian_kernel(size: int, sd: float) -> Tensor:
     """Gaussian blur cut off at an odd size, summing to 1: float64 (1, size, size); sd in pixels."""
     if sd <= 0 or size < 1 or size % 2 == 0:
-        raise BadParameter(f"a kernel has an odd size and a positive sd, got size {size} and sd {sd}")
+        raise BadParameter(f"a kernel needs an odd size and a positive sd, got size {size} and sd {sd}")
     offset = torch.arange(-(size // 2), size // 2 + 1, dtype=torch.float64, device="cpu")
     line = torch.exp(-(offset**2) / (2 * sd**2))
     kernel = torch.outer(line, line)
@@ -55,7 +55,9 @@ def motion_kernel(noise: Noise, size: int, intensity: float = 0.5) -> Tensor:
     standard deviation over its whole length; 0 is a straight line. (The generator of the papers' codes differs.)
     """
     if size < 3 or size % 2 == 0 or not intensity >= 0:
-        raise BadParameter(f"a kernel has an odd size from 3 on and an intensity from 0 on, got {size} and {intensity}")
+        raise BadParameter(
+            f"a kernel needs an odd size of at least 3 and an intensity of at least 0, got {size} and {intensity}"
+        )
     n = 8 * size
     # on the CPU: running sums on a GPU are not the same to the bit each time
     turns = math.pi * intensity / math.sqrt(n) * noise.normal(n).cpu()

@@ -1,6 +1,6 @@
-"""How near a restored image is to the true one, and samples to a posterior: one number for each sample of a batch.
+"""Metrics of restored images and of posterior samples: one number for each sample of a batch.
 
-LPIPS and KID need networks that somebody has to download: `bandits.neural.picture_metrics` has them.
+LPIPS and KID need networks that must be downloaded: `bandits.neural.picture_metrics` has them.
 """
 
 from __future__ import annotations

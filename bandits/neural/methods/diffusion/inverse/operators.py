@@ -1,4 +1,4 @@
-"""Linear measurements of images: masks, average pooling, blur, and any matrix.
+"""Linear measurement operators of inverse problems: masks, average pooling, blur, and any matrix.
 
 Each knows its singular values s and right singular vectors V, without storing a matrix where it has a structure:
 ``spectral(x, g)`` is ``V g(s) V^T x``. Images are (B, C, H, W) or vectors (B, d); an operator may hold one mask, kernel
@@ -69,7 +69,7 @@ class Inpainting:
         self.batch, self.mask = len(mask), mask.bool()
         self.rank = self.mask.flatten(1).sum(1) * (math.prod(in_shape) // self.mask[0].numel())
         if (~self.mask).flatten(1).all(1).any():
-            warnings.warn("a mask shows no pixel at all: that sample is drawn from the model alone", stacklevel=2)
+            warnings.warn("a mask hides every pixel: that sample is drawn from the prior alone", stacklevel=2)
 
     def A(self, x: Tensor) -> Tensor:
         """The pixels seen."""
@@ -238,7 +238,7 @@ def measure(
     if bounds and not (bounds[0] - 1e-3 <= float(x.min()) and float(x.max()) <= bounds[1] + 1e-3):
         raise RangeError(f"data lies in [{float(x.min()):.4g}, {float(x.max()):.4g}], expected within {list(bounds)}")
     if sigma_y == 0 and isinstance(operator, Inpainting) and bool(operator.mask.all()):
-        warnings.warn("every pixel is seen without noise: nothing to infer", stacklevel=2)
+        warnings.warn("every pixel is observed without noise: nothing to infer", stacklevel=2)
     return renoised(operator, operator.A(x), sigma_y, noise)
 
 
@@ -260,7 +260,10 @@ def check_measurement(operator: LinearOp, y: Tensor, batch: int) -> None:
         raise ShapeError(f"y has shape {tuple(y.shape)}, but {batch} samples of the operator's output have {expected}")
     own = getattr(operator, "batch", 1)
     if own not in (1, batch):
-        raise ShapeError(f"the operator holds {own} masks, kernels or matrices for {batch} samples: one each, or one")
+        raise ShapeError(
+            f"the operator holds {own} masks, kernels or matrices for {batch} samples: give one per sample, or one "
+            "for all"
+        )
     finite("y", y)
 
 

@@ -3,8 +3,10 @@
     omega l(A D(zhat_0) - y) + gamma l(zhat_0 - E(A^T y + (I - A^T A) D(zhat_0)))
 
 The second term, the gluing, asks the latents to be a fixed point of decoding, overwriting what was measured, encoding.
-Follows the authors' code; the theorems were not read in the paper's text. With fixed weights the method converges to a
-point that fits the measurement: it does not sample the posterior of a noisy one.
+With fixed weights the method converges to a point that fits the measurement: it does not sample the posterior of a
+noisy one.
+
+Provenance: follows the authors' code; the theorems were not read in the paper's text.
 
 Three things differ by default. The authors add fresh noise to the predicted measurement in every step:
 ``renoise_prediction`` does so. Where A^T is no inverse, as of a blur or of averages, their operators have something

@@ -1,4 +1,4 @@
-"""What the trials of inverse problems share: operators and methods by name, and chains that share a measurement."""
+"""Shared code of the trials on inverse problems: operators and methods by name, and chains that share a measurement."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def matrix_of(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], nois
     pixels = torch.eye(math.prod(shape), dtype=noise.dtype, device=noise.device).reshape(-1, *shape)
     matrix, x = function(pixels).flatten(1).mT, noise.normal(*shape)[:1]
     if not torch.allclose(function(x).flatten(1), x.flatten(1) @ matrix.mT, atol=1e-3):
-        raise OperatorError(f"{function.__name__} is not linear: only linear operators can be undone by these methods")
+        raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
     return Matrix(matrix, shape)
 
 
@@ -118,7 +118,7 @@ def restore(
 
 
 class Chains(Noise):
-    """Streams of replications, each shared out to so many chains: what a replication's chains draw is its own."""
+    """Random streams of replications, each divided among its chains. Replications stay independent."""
 
     def __init__(self, inner: Noise, chains: int) -> None:
         self._inner, self._chains = inner, chains

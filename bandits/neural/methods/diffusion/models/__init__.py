@@ -1,1 +1,1 @@
-"""Small diffusion models, the data that they learn, and analytic ones."""
+"""Small diffusion models, their training data, and analytic models."""

@@ -1,4 +1,4 @@
-"""Models in closed form, which samplers play exactly as they play networks: Gaussian mixtures and linear codecs.
+"""Closed-form models with the same interfaces as networks: Gaussian mixtures and linear codecs.
 
 A mixture that is diffused, measured linearly or conditioned on a measurement is a mixture again, so that scores,
 second derivatives and posteriors of the linear model
@@ -58,11 +58,11 @@ class Mixture:
                 f"{tuple(covariances.shape)} do not fit: give (..., K), (..., K, l) and (..., K, l, l)"
             )
         if (weights < 0).any() or not torch.allclose(weights.sum(-1), torch.ones_like(weights.sum(-1)), atol=1e-5):
-            raise BadParameter("the weights of a mixture are not negative and sum to 1")
+            raise BadParameter("the weights of a mixture must be non-negative and sum to 1")
         spectra, bases = torch.linalg.eigh(covariances)
         lowest = float((spectra[..., 0] / spectra[..., -1].clamp(min=1e-300)).min())
         if not torch.allclose(covariances, covariances.mT, rtol=1e-4, atol=1e-6) or lowest < -1e-4:
-            raise BadParameter("a covariance is symmetric and positive semi-definite, which these are not")
+            raise BadParameter("covariances must be symmetric and positive semi-definite")
         return cls(weights, means, spectra.clamp(min=0), bases)
 
     @property
@@ -199,7 +199,7 @@ class GaussianEps(GMMEps):
 
 
 class GaussianFlow:
-    """Exact velocity of a rectified flow where the numbers of the data are independent normal ones.
+    """Exact velocity of a rectified flow for Gaussian data with independent coordinates.
 
     With V = t^2 + (1 - t)^2 variance it is ``(t - (1 - t) variance) / V (y - (1 - t) mean) - mean``.
 
@@ -210,7 +210,7 @@ class GaussianFlow:
 
     def __init__(self, mean: Tensor, variance: Tensor) -> None:
         if not (variance >= 0).all():
-            raise BadParameter("the variances of a normal law are not negative")
+            raise BadParameter("the variances of a Gaussian must be non-negative")
         self.mean, self.variance = mean, variance
 
     def u(self, y: Tensor, t: Tensor, cond: Any = None) -> Tensor:

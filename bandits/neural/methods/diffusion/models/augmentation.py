@@ -1,4 +1,4 @@
-"""Moved images: as many different ones as one likes, so that a network cannot learn them by heart."""
+"""Data augmentation by moving images, so that a network cannot memorise them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A judge of restored digits: which digit an image shows, by a small network trained on labelled ones.
+"""Small digit classifiers, trained on labelled images, that evaluate restored digits.
 
 It learns with noise on the pixels, so that a trace of noise in a restored image does not decide.
 """

@@ -1,4 +1,4 @@
-"""How codecs are trained: squared error of pixels, latents blurred by noise and kept small."""
+"""Training recipes of codecs (autoencoders): squared error of pixels, with noise and a penalty on the latents."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Images that come inside installed packages."""
+"""Image data sets that ship with installed packages."""
 
 from __future__ import annotations
 
@@ -172,5 +172,5 @@ def _file_of(package: str, file: str, what: str) -> Path:
     place = Path(str(found.origin)).parent / file if found else None
     if place is None or not place.is_file():
         name = {"sklearn": "scikit-learn", "skimage": "scikit-image"}.get(package, package)
-        raise UsageError(f"{what} comes inside {name}: {install_command('neural')}")
+        raise UsageError(f"{what} needs the package {name}: {install_command('neural')}")
     return place

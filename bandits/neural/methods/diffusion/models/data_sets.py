@@ -1,4 +1,4 @@
-"""Images in data sets of Hugging Face on disk, read with pyarrow alone.
+"""Images in Hugging Face data sets on disk, read with pyarrow alone.
 
 What ``save_to_disk`` writes is a folder of Arrow files beside ``state.json``, which lists them. An encoded image is a
 cell with ``bytes`` and ``path``; an array is a list of lists. Data sets on the hub are Parquet files with the same
@@ -56,14 +56,16 @@ def images_in(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
         chosen = [field.name for field in table.schema if fits(field.type)]
         if len(chosen) > 1:
             raise BadParameter(
-                f"images: {path} has several columns of images ({', '.join(chosen)}): save it with one, by "
-                "select_columns"
+                f"images: {path} has several columns of images ({', '.join(chosen)}): keep one with select_columns, "
+                "and save it again"
             )
         if chosen:
             column = table[chosen[0]]
             name = f"column {chosen[0]} of {path}"
             return (pc.struct_field(column, "bytes") if fits is _is_encoded else _stacked(column, name)), name
-    raise BadParameter(f"images: {path} has no column of images, but {', '.join(table.column_names) or 'none at all'}")
+    raise BadParameter(
+        f"images: {path} has no column of images; its columns: {', '.join(table.column_names) or 'none'}"
+    )
 
 
 def _read(folder: Path) -> pa.Table:

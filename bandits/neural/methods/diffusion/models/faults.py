@@ -1,4 +1,4 @@
-"""NaN and infinity in what a sampler makes, found without waiting for the device at every step.
+"""Detection of NaN and infinity in a sampler, without synchronising with the device at every step.
 
 To ask a GPU whether a number is finite is to wait until it has done all that was asked of it before. So what each step
 made is judged on the device, for each sample, and the host looks at the verdicts of several steps at once. What is
@@ -22,7 +22,7 @@ LOOK_EVERY = 16  # steps, on a device that works while the host goes on: as many
 
 @dataclass(frozen=True)
 class _Step:
-    """What is known of a step that nobody has looked at.
+    """Record of a step that has not been checked yet.
 
     Attributes:
         number: Of the step, from 0.
@@ -40,7 +40,7 @@ class _Step:
 
 
 class Watch:
-    """Notes what each step of a sampler made, and looks at it now and then.
+    """Records the output of each step of a sampler, and checks it periodically.
 
     Args:
         steps: Number of steps of the sampler.
@@ -77,9 +77,9 @@ class Watch:
         )
         when = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
         raise NumericalError(
-            f"{which} is not finite at step {step.number + 1} of {self.steps} ({when}) in {sound.count(False)} "
-            f"of {len(sound)} samples, the first being {sound.index(False)}: smaller weights of the loss, or a wider "
-            "number format, may help",
+            f"{which} is not finite at step {step.number + 1} of {self.steps} ({when}) in {sound.count(False)} of "
+            f"{len(sound)} samples, the first being {sound.index(False)}: try smaller loss weights, or a wider "
+            "floating-point type",
             t=step.t if isinstance(step.t, int) else None,
             step=step.number,
             which=which,

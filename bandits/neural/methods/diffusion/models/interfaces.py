@@ -1,4 +1,4 @@
-"""What samplers ask of models, codecs and operators; analytic ones and networks implement the same.
+"""Protocols of models, codecs and operators that samplers use. Analytic models and networks both implement them.
 
 B is the number of samples of a batch and always the first axis. Everything is differentiable where a gradient can flow.
 """

@@ -1,6 +1,6 @@
 """Images of your own: a folder of files, a file with a tensor, or a data set of Hugging Face.
 
-Each kind becomes a sequence of pictures with a digest of what they show, so that the rest need not know where images
+Each kind becomes a sequence of images with a digest of what they show, so that the rest need not know where images
 come from. A digest does not depend on the location.
 """
 
@@ -82,7 +82,7 @@ class Encoded:
         try:
             image.load()
         except OSError as error:
-            raise BadParameter(f"images: {self._names[number]} is cut off: {in_one_line(error, 150)}") from error
+            raise BadParameter(f"images: {self._names[number]} is truncated: {in_one_line(error, 150)}") from error
         return image
 
     def _open(self, number: int, data: bytes) -> Image:
@@ -98,7 +98,7 @@ class Encoded:
 
 
 class Stacked:
-    """Images as one array, of which a picture has 256 levels.
+    """Images as one array, read with 256 levels.
 
     Args:
         values: (N, C, H, W) or (N, H, W, C) with 1 or 3 channels, or (N, H, W): uint8, or floats from 0 to 1 or from -1
@@ -140,8 +140,8 @@ def _channels_last(values: NDArray[Any], name: str) -> NDArray[Any]:
     """The array as (N, H, W, C)."""
     if values.ndim == 3 and values.shape[0] == 3 != values.shape[2]:
         raise BadParameter(
-            f"images: {name} has the shape {values.shape}: one photograph or three grey images? "
-            "Add the missing axis: 1 x 3 x H x W or 3 x 1 x H x W"
+            f"images: {name} has the shape {values.shape}, which could be one colour image or three grey images. Add "
+            "the missing axis: 1 x 3 x H x W or 3 x 1 x H x W"
         )
     if values.ndim == 3:
         values = values[None] if values.shape[2] == 3 else values[..., None]  # one in colour, or several grey ones
@@ -228,7 +228,7 @@ def _tensor_in(path: Path) -> tuple[NDArray[Any], str]:
                 f"images: {path} holds several tensors ({', '.join(chosen)}): save the one you mean alone"
             )
     shapes = ", ".join(str(values.shape) for values in arrays.values())
-    raise BadParameter(f"images: {path} holds no tensor of images, but {shapes or 'none at all'}")
+    raise BadParameter(f"images: {path} holds no tensor of images; its tensors: {shapes or 'none'}")
 
 
 def _arrays_in(path: Path) -> Mapping[str, NDArray[Any]]:

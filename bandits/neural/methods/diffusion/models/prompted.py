@@ -1,4 +1,4 @@
-"""A small transformer that draws coloured digits, and hears of the digit and of a reference by attention alone.
+"""A small transformer that generates coloured digits, conditioned on the digit and a reference by attention alone.
 
 This is Stable Cascade in small: each attention is to the image's own tokens, to those of the text, and to four that
 stand for another image. The text is one token here, the digit.
@@ -25,7 +25,7 @@ FEATURES = 32  # sines and cosines of the time
 
 
 class Prompt(NamedTuple):
-    """What images are asked for by.
+    """The condition of a generated image.
 
     Attributes:
         digit: Classes, int64 (B,); the number of classes stands for an unknown one.

@@ -1,4 +1,4 @@
-"""Small models that are trained on the spot, by name.
+"""Training recipes of small diffusion models, by name.
 
 ``bandits list recipes`` names them; their settings stand in `bandits.neural.methods.diffusion.models.recipe_settings`.
 The L2 penalty of an autoencoder is the mean square of its latents. Series of ``ts_eps`` are twice as rough as real
@@ -6,7 +6,7 @@ ones; those of ``ts_conv``, for as much CPU time, are as rough. Every recipe sta
 model that fails is not used. With other settings than the recipe's own, it is only measured.
 
 The code of a recipe, and all that its ``uses`` names, is part of the key of its weights: after any change but of
-comments and of the words in a docstring, everybody's models are trained anew.
+comments and of the words in a docstring, all models are trained anew.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def schedule_of(settings: Mapping[str, Any]) -> Schedule:
     """
     known = {"linear": linear, "scaled_linear": scaled_linear}
     if settings["schedule"] not in known:
-        raise BadParameter(f"schedule is one of {', '.join(known)}, not {settings['schedule']!r}")
+        raise BadParameter(f"schedule must be one of {', '.join(known)}, got {settings['schedule']!r}")
     return known[settings["schedule"]](int(settings["times"]))
 
 

@@ -1,4 +1,4 @@
-"""What the samplers of inverse problems share: denoising, gradients, steps, and their bookkeeping.
+"""Shared code of the samplers for inverse problems: denoising, gradients, steps, and their bookkeeping.
 
 A method is a plain function that builds a ``Diffusion``, says what it minimises, and plays one of two loops: ``guided``
 subtracts a gradient from each step; ``play`` takes an update of the method's own.
@@ -44,7 +44,7 @@ Update = Callable[[Tensor, Any, Any], Tensor]  # (z, index, next index) -> next 
 
 
 class Played(Protocol):
-    """What `play` asks of a diffusion or a flow.
+    """The interface that `play` needs of a diffusion or a flow.
 
     Attributes:
         seen: What the present step made, in the order in which a fault spreads.
@@ -59,14 +59,14 @@ class Played(Protocol):
 
 @dataclass(frozen=True)
 class Restored:
-    """What a method made of its measurements.
+    """The result of a restoration method.
 
     Attributes:
         x: Data (B, ...).
         z: Latents (B, ...); the data itself for methods on pixels.
         forward: Evaluations of the network for one sample, as made.
         backward: Evaluations of the network for one sample that a gradient went back through, as made.
-        flags: What else a reader must know, by name.
+        flags: Further diagnostics, by name.
     """
 
     x: Tensor
@@ -116,8 +116,8 @@ class Diffusion:
         if scale != 1 and (cond is None or uncond is None):
             lacking = "cond" if cond is None else "uncond"
             raise BadParameter(
-                f"scale {scale!r} weighs a condition against the empty one, and {lacking} is not given: "
-                "give cond and uncond, or scale=1 for a model without conditions"
+                f"guidance scale {scale!r} needs a condition and an empty one, but {lacking} is not given: give cond "
+                "and uncond, or scale=1 for a model without conditions"
             )
         self.model, self.schedule, self.noise, self.eta_d = model, schedule, noise, eta_d
         self.times = schedule.steps(steps, offset)

@@ -1,4 +1,4 @@
-"""Real series that come inside installed packages, cut into windows, split by time and scaled.
+"""Real time series that ship with installed packages, cut into windows, split by time and scaled.
 
     name            channels                        from                                      natural constraint
     stocks          open, high, low, close          river: AAPL, daily, 1996-2004             low <= open, close <= high
@@ -130,7 +130,7 @@ def load_series(name: str, length: int = 24) -> RealSeries:
         )
     source = _SOURCES[name] if name in _SOURCES else _own(name)
     if length < 2 or (source.daily and length != 24):
-        raise BadParameter(f"windows of {name} must have {'24' if source.daily else 'at least 2'} moments")
+        raise BadParameter(f"windows of {name} must have {'24' if source.daily else 'at least 2'} time steps")
     rows, times = source.read()
     if not np.isfinite(rows).all():
         raise UsageError(f"the file of {name} holds NaN or infinity: another version of its package is installed")
@@ -140,7 +140,9 @@ def load_series(name: str, length: int = 24) -> RealSeries:
     for begin, end, stride in ((0, a, dense), (a + length, b, sparse), (b + length, len(rows), sparse)):
         parts.append(_windows(rows, times, begin, end, length, stride, source))
     if any(len(part) < 2 for part in parts):
-        raise BadParameter(f"{name} has no two windows of {length} moments for each of training, choices and tests")
+        raise BadParameter(
+            f"{name} is too short: training, validation and test each need two windows of {length} time steps"
+        )
     scaler = Scaler.fit(parts[0], common=source.natural is not None)
     train, validation, test = (scaler.scaled(part) for part in parts)
     natural = tuple(source.natural((length, len(source.channels)))) if source.natural else ()
@@ -152,7 +154,7 @@ def _own(path: str) -> _Source:
     table = read_table(path)
     channels = tuple(table.frame.select_dtypes("number").columns)
     if not channels:
-        raise BadParameter(f"{path} has no column of numbers: a series needs one, with a row for each moment")
+        raise BadParameter(f"{path} has no column of numbers: a series needs one, with a row for each time step")
     rows = np.stack([table.numbers(name, "values") for name in channels], axis=1)
     return _Source(channels, lambda: (rows, np.arange(len(rows))))
 
@@ -183,7 +185,7 @@ def _file(package: str, path: str, remedy: str) -> Path:
         raise UsageError(f"this series comes with the package {package}: {remedy}")
     file = Path(next(iter(spec.submodule_search_locations))) / path
     if not file.is_file():
-        raise UsageError(f"{package} brings no {path}: another version than expected is installed")
+        raise UsageError(f"{package} does not contain {path}: an unexpected version is installed")
     return file
 
 
@@ -205,7 +207,7 @@ def _read_stocks() -> tuple[FloatArray, IntArray]:
     o, h, low, c = bars.T
     broken = int(((low > np.minimum(o, c)) | (h < np.maximum(o, c))).sum())
     if broken:
-        raise UsageError(f"{broken} bars of the stock prices break low <= open, close <= high: the file is damaged")
+        raise UsageError(f"{broken} bars of the stock prices violate low <= open, close <= high: the file is damaged")
     return bars, np.arange(len(bars))
 
 
@@ -215,7 +217,7 @@ def _read_temperatures() -> tuple[FloatArray, IntArray]:
     tables = [_table("vega_datasets", f"_data/{city}-temps.csv", ["date", "temp"], 8759) for city in ("seattle", "sf")]
     dates, other = (pd.to_datetime(table["date"], format="mixed") for table in tables)
     if not (dates.to_numpy() == other.to_numpy()).all():
-        raise UsageError("the temperatures of the two cities are not of the same hours: the files are damaged")
+        raise UsageError("the temperatures of the two cities have different timestamps: the files are damaged")
     return np.stack([table["temp"].to_numpy(float) for table in tables], 1), _hours(dates)
 
 
@@ -251,7 +253,7 @@ def _read_el_nino() -> tuple[FloatArray, IntArray]:
     months = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"]
     table = _table("statsmodels", "datasets/elnino/elnino.csv", ["YEAR", *months], 61)
     if (table["YEAR"].diff().iloc[1:] != 1).any():
-        raise UsageError("the years of the sea's temperatures do not follow one another: the file is damaged")
+        raise UsageError("the years of the sea temperatures are not consecutive: the file is damaged")
     rows = table[months].to_numpy(float).reshape(-1, 1)
     return rows, np.arange(len(rows))
 

@@ -1,1 +1,1 @@
-"""RB-Modulation: images in the style of a reference, by optimal control and by attention."""
+"""Stylisation by RB-Modulation: images in the style of a reference, by optimal control and by attention."""

@@ -1,4 +1,4 @@
-"""Attention feature aggregation: a prompt and a reference attended to apart, so that neither drowns the other.
+"""Attention feature aggregation (AFA): separate attention to a prompt and a reference, so that neither dominates.
 
 Where all tokens stand in one row, those of a reference image bring its content along with its style. The mean of
 several attentions, each with some of the groups, leaves the prompt a voice of its own (Rout et al., ICLR 2025), and of

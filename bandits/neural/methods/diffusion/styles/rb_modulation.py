@@ -1,4 +1,4 @@
-"""RB-Modulation: the reverse diffusion steered by a cost of the image that it ends at (Rout et al., ICLR 2025).
+"""RB-Modulation: reverse diffusion steered by a terminal cost on the final image (Rout et al., ICLR 2025).
 
 The cost h compares the style of the estimated clean image with a reference's. Before each step of the sampler it is
 made smaller by a few gradient steps:

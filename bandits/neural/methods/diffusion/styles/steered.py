@@ -1,4 +1,4 @@
-"""What trials of styles share: the cost by features of a reference, and the methods by name."""
+"""Shared code of the stylisation trials: the cost on a reference's features, and the methods by name."""
 
 from __future__ import annotations
 
