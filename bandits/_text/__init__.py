@@ -1,1 +1,1 @@
-"""Text for people: numbers, labels, the terminal, and lines to paste."""
+"""Text formatting: numbers, labels, tables, HTML and terminal output."""

@@ -1,4 +1,4 @@
-"""What `bandits compare`, `Log.compare` and reports say of two agents: a sentence for each pair."""
+"""Comparisons of two agents as sentences, for `bandits compare`, `Log.compare` and reports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How to install what is missing: a line to paste, right for a checkout and for an installed package."""
+"""Installation commands for missing extras, for a checkout or an installed package."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Labels of trials, such as ``psld(steps=50, options={'gamma': 0.1})``, by what tells them from each other."""
+"""Short labels of trials, such as ``psld(steps=50, options={'gamma': 0.1})``, by the parameters that differ."""
 
 from __future__ import annotations
 

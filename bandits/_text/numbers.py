@@ -1,4 +1,4 @@
-"""Numbers and notes as people read them, in tables, figures and pages alike."""
+"""Formatting of numbers, intervals and p-values for tables, figures and reports."""
 
 from __future__ import annotations
 

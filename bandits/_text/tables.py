@@ -1,4 +1,4 @@
-"""Tables of text, and how the terminal shows them: with rich, never wrapped in a pipe, and safe as `say` is."""
+"""Text tables and their terminal output: drawn with rich, never wrapped in a pipe, and escaped as by `say`."""
 
 from __future__ import annotations
 

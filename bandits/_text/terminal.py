@@ -1,4 +1,4 @@
-"""Where the command line prints: every line, table and bar for people, and text for programs, passes here.
+"""Terminal output: every line, table and progress bar of the command line, and its machine-readable text.
 
 Labels, causes and names of files come from run folders, which may be a stranger's, and from what was typed. None of
 them can steer the terminal, fake a line or fill the screen.

@@ -1,4 +1,4 @@
-"""Text for people: numbers with their nouns, and whatever came from elsewhere, safe to show and short."""
+"""Phrasing helpers: counts with their nouns, lists of names, and escaping and shortening of untrusted text."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Lines with bands, and points with bars: what ``band`` chooses, from the log, and in words."""
+"""Confidence and quantile bands and error bars: computed from the log, drawn and captioned."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ MOST_POINTS = 400  # of a curve: more than a panel can show
 
 
 def check_band(kind: str) -> None:
-    """Refuse what is no band.
+    """Reject an unknown kind of band.
 
     Raises:
         BadParameter: It is none of `BANDS`.

@@ -1,4 +1,4 @@
-"""The kinds of figures by name, and which choices each of them takes."""
+"""The `draw` function, and the table of figure kinds with their options."""
 
 from __future__ import annotations
 
@@ -52,11 +52,12 @@ def draw(
     style: str = "default",
     width: str | None = None,
 ) -> Figure:
-    """Draw a figure of a log.
+    """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
     Args:
         opened: Log, from `bandits.load` or `bandits.simulate`.
-        kind: One of `KINDS`.
+        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation", "messages",
+            "spreading" or "cost".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
@@ -70,21 +71,31 @@ def draw(
             `bandits.analysis.plots.save` sees to it.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
 
+    Returns:
+        A matplotlib figure, which a notebook shows. Its ``savefig`` writes it to a file.
+
     Raises:
         BadParameter: There is no such kind, agent, environment or parameter, or the kind does not have this option.
         NotLogged: The run did not record what the kind draws.
         RunFolderError: No replication is finished yet.
+
+    Example:
+        >>> from bandits import agent, draw, environment, simulate
+        >>> coins = environment("bernoulli", means=[0.9, 0.5])
+        >>> log = simulate(coins, [agent("ucb1"), agent("uniform")], horizon=200, replications=10)
+        >>> figure = draw(log, "difference", reference="ucb1")
+        >>> figure.savefig("difference.png")
     """
     if kind not in KINDS:
         raise BadParameter(
-            f"no kind of figure is called '{kind}'.{did_you_mean(kind, KINDS)} There are: {', '.join(KINDS)}."
+            f"unknown kind of figure '{kind}'.{did_you_mean(kind, KINDS)} Choose from: {', '.join(KINDS)}."
         )
     options = {"log": None if log == "auto" else log, "band": band, "at": at, "reference": reference}
     options |= {"against": against, "column": column}
     chosen = {name: value for name, value in options.items() if value is not None}
     for name in chosen:
         if kind not in (takers := taken(name)):
-            raise BadParameter(f"{name} has no meaning for a figure of kind '{kind}': it is for {', '.join(takers)}")
+            raise BadParameter(f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(takers)}")
     with using(style, width):
         return KINDS[kind](opened, agents=agents, environments=environments, **chosen)
 

@@ -16,7 +16,7 @@ __all__ = ["Figure"]
 
 
 class Figure(_Figure):
-    """Shown where a notebook's cell ends with it, without a magic line.
+    """A figure that a notebook displays as the result of a cell, without a magic command.
 
     pyplot does not know it, so it is never shown a second time, and needs no closing.
     """

@@ -1,4 +1,4 @@
-"""Figures as files: the same log gives the same bytes."""
+"""Saving of figures, reproducibly: the same log gives the same bytes."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def save_kinds(
     """
     names = list(dict.fromkeys(kinds_for(opened) if "all" in kinds else kinds))
     if len(names) > 1 and out is not None and out.suffix:
-        raise BadParameter(f"{len(names)} figures do not go into the one file {out}: give --out a folder")
+        raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
     drawn, left_out = [], []
     for name in names:
@@ -136,7 +136,7 @@ def save_overview(opened: Log | NeuralLog, place: str | Path, out: Path | None =
     from .trials.overview import draw_overview
 
     if not isinstance(opened, NeuralLog):
-        raise NotLogged(f"{place} is not a neural run: only those have an overview")
+        raise NotLogged(f"{place} is not a neural run, so it has no overview: choose another kind of figure")
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
     return _written(draw_overview(opened, claim), _file(opened, place, name, out, None, None), dpi=120)
 
@@ -197,12 +197,12 @@ def _file(
     name = f"{kind}{about}.png"
     if out is None:
         if opened.folder is None or not opened.folder.is_local:
-            raise UsageError(f"{run} is not one run on this machine: say where the figure goes with --out")
+            raise UsageError(f"{run} is not a single local run folder: give the path of the figure with --out")
         root = opened.folder.path if "://" in opened.folder.place else Path(opened.folder.place)
         return root / "figures" / name
     file = Path(out)
     if not file.suffix:
         return file / name
     if file.suffix.lower() not in (".png", ".svg", ".pdf"):
-        raise BadParameter(f"a figure ends in .png, .svg or .pdf, got {file}")
+        raise BadParameter(f"the file name of a figure must end in .png, .svg or .pdf, got {file}")
     return file

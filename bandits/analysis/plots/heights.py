@@ -1,4 +1,4 @@
-"""Where the axis of a panel ends, so that poor agents do not flatten the others, and what is then said in the panel."""
+"""Axis limits that keep poor agents from flattening the other curves, and notes on what is cut off."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an index policy believes of each arm as it plays: the bounds that shrink."""
+"""Figure of an index policy: each arm's empirical mean and index (confidence bound) over time."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
-        raise BadParameter(f"{environment.label} has {n_arms} arms: at most {MOST} can be told apart in a figure")
+        raise BadParameter(f"{environment.label} has {n_arms} arms, but this figure shows at most {MOST}")
     means, indices = np.full((2, horizon, n_arms), np.nan)
     out = np.empty((n_arms, 2))
     for t in range(1, horizon + 1):

@@ -1,4 +1,4 @@
-"""What the kinds of figures share: one panel for each environment, legend, title or caption, logarithmic axes."""
+"""Layout shared by all figures: one panel for each environment, legend, title or caption, logarithmic axes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MOST_VERTICES = 40_000  # of bands: beyond, a picture of them is smaller than t
 
 
 def need_replications(finished: object) -> None:
-    """Refuse to draw a run of which nothing is there: ``finished`` is empty or false."""
+    """Raise an error if no replication is finished: ``finished`` is empty or false."""
     if not finished:
         raise RunFolderError("there is nothing to draw: no replication is finished yet")
 

@@ -1,4 +1,4 @@
-"""How figures look: two styles with their colours, dashes, markers, hatches and sizes; and text as matplotlib shows it.
+"""Figure styles: colours, dashes, markers, hatches and sizes, and escaping of text for matplotlib.
 
 `line_style`, `bar_style`, `marker` and `current` belong to the style in force, which `using` sets::
 
@@ -37,7 +37,7 @@ _MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 
 @dataclass(frozen=True)
 class Style:
-    """What a style decides.
+    """Parameters of a figure style.
 
     Attributes:
         name: What ``style`` calls it.
@@ -122,7 +122,7 @@ def using(name: str = "default", width: str | None = None) -> Iterator[Style]:
     style = STYLES[name]
     if width is not None:
         if style.width is None:
-            raise BadParameter("width is of figures for print: it goes with style publication")
+            raise BadParameter(f"width needs style publication, got style '{name}'")
         style = replace(style, width=_inches(width))
     token = _current.set(style)
     try:

@@ -1,4 +1,4 @@
-"""The lower bounds of a cell as figures name and draw them."""
+"""Regret lower bounds in figures: their lines and legend entries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How to run a run again: a command where the declaration is at hand by name, and Python for any."""
+"""Instructions to reproduce a run: a command if its experiment has a name, and Python code for any run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The numbers of the page's curves, as plain data that the script reads."""
+"""Data of the report's interactive curves, as plain values for its script."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What all pages share: head, sections, figures, and the styles, scripts and numbers that a page carries inside.
+"""HTML skeleton of all reports: head, sections, figures, and embedded styles, scripts and data.
 
 A page asks nothing of any server, and a policy in its head forbids it: scripts run only if their hash stands there, so
 that text of a user could not run even if `html` had not escaped it.

@@ -1,4 +1,4 @@
-"""The page of a run of agents on environments: who won, and for each environment curves, results and comparisons."""
+"""Report of a bandit run: the winner, and curves, results and comparisons for each environment."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The page's tables: results and paired comparisons of each environment, and lists of facts."""
+"""Tables of the report: results and paired comparisons of each environment, and metadata."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
 
 
 def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
-    """Every pair of agents: by how much the row's agent is better than the column's, and whether that is sure.
+    """Matrix of all pairs: by how much the row's agent is better than the column's, and whether significantly.
 
     Where `bandits.Log.comparisons` left out pairs, those that are there in words.
 

@@ -1,4 +1,4 @@
-"""Texts that trials kept, as words on a ground that is the paler the later they came."""
+"""Generated texts in the report, with each word shaded by its order of generation: later words are paler."""
 
 from __future__ import annotations
 

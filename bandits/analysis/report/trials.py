@@ -1,4 +1,4 @@
-"""The page of a neural run: what it says of the claim, quality against work, pictures; and all numbers, folded."""
+"""Report of a neural run: the result on its claim, quality against cost, images, and all numbers."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | 
     folder, *others = opened.folders
     if isinstance(opened, NeuralLog):
         if others:
-            raise UsageError(f"{place} stands for {len(opened.folders)} neural runs: write a report of each")
+            raise UsageError(f"{place} matches {len(opened.folders)} neural runs: write a report of each")
         figures = neural_figures(opened)
         page = build_neural_page(opened, folder.facts(), folder.place, figures)
     else:

@@ -1,1 +1,1 @@
-"""Logs, and the questions that they answer: summaries, comparisons, intervals."""
+"""Logs of runs and their analysis: summaries, comparisons and confidence intervals."""

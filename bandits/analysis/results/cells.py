@@ -1,4 +1,4 @@
-"""What is known of cells without reading their logs: the rows of cells.parquet."""
+"""Metadata of cells, available without reading their logs: the rows of cells.parquet."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Source(NamedTuple):
 
 @dataclass(frozen=True)
 class CellInfo:
-    """Facts about a cell: one row of cells.parquet.
+    """Metadata of a cell: one row of cells.parquet.
 
     Attributes:
         cell: Key.

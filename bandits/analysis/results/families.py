@@ -1,4 +1,4 @@
-"""Cells that differ in one parameter, as ``Experiment.sweep`` makes them: panels, curves and points on them.
+"""Parameter sweeps: cells that differ in one parameter (``Experiment.sweep``), arranged as panels and curves.
 
 A figure draws them so, and a pivot table has a row for each curve of each panel.
 """
@@ -24,7 +24,7 @@ __all__ = ["Families", "Point", "families", "pivot", "shown_value"]
 
 @dataclass(frozen=True)
 class Point:
-    """Where a cell belongs: its panel, its curve there, and its parameter's value; None if that does not vary."""
+    """Position of a cell in a sweep: its panel, its curve, and its parameter's value; None if that does not vary."""
 
     panel: str
     curve: str
@@ -123,8 +123,8 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         row = rows.setdefault((point.panel, point.curve), {})
         if row.keys() & set(here):
             raise BadParameter(
-                f"{point.curve} was played twice with {against} = {here[0]}, in ways that no table can tell apart: "
-                "look at one run at a time"
+                f"{point.curve} was played twice with {against} = {here[0]}, and the table has room for one: load one "
+                "run at a time"
             )
         row.update(dict.fromkeys(here, mean))
     index = pd.MultiIndex.from_tuples(rows, names=["environment", "agent"])

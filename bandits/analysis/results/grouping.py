@@ -1,4 +1,4 @@
-"""Cells, trials or comparisons that belong together."""
+"""Grouping of cells, trials or comparisons by a key."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Results of agents that look for the best arm: samples, errors, and the fewest samples that any agent needs."""
+"""Results of best-arm identification: sample complexity, errors, and the lower bound on samples."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[Cel
 
 
 def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:
-    """Return the mean number of samples and the errors of agents that look for the best arm: one row per cell.
+    """Return the sample complexity (mean number of samples) and errors of best-arm identification: one row per cell.
 
     Args:
         log: What was logged.
@@ -68,7 +68,9 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
             }
         )
     if not rows:
-        raise NotLogged("no agent of this run gives answers: play one that finds the best arm, such as track_and_stop")
+        raise NotLogged(
+            "no agent of this run recommends an arm: run one for best-arm identification, such as track_and_stop"
+        )
     return pd.DataFrame(rows)
 
 

@@ -1,4 +1,4 @@
-"""Read logs: `load` opens runs, and a `Log` answers questions about them.
+"""Regret logs: `load` opens runs, and a `Log` summarises, compares and plots them.
 
     log = bandits.load("results/quickstart-20260101T000000Z")
     log.summary()                 # mean regret with its 95 % interval, the bound, the ratio
@@ -47,11 +47,26 @@ MOST_TABLES = 6  # that are shown at a glance
 
 
 class Log(Records):
-    """The log of one run, of several runs, or of `simulate`. A notebook shows it as tables and curves.
+    """The regret log of one run, of several runs, or of `simulate`. A notebook shows it as tables and curves.
+
+    Get one from `load` or `simulate`, rather than from the constructor.
+
+    Args:
+        cells: Metadata of the cells. A cell is one agent on one environment.
+        reader: Source of their rows: run folders, or tables in memory.
 
     Attributes:
-        cells: Facts about each cell, in order of declaration.
+        cells: Metadata of each cell, in order of declaration.
         folders: The run folders; empty for a log in memory.
+
+    Example:
+        >>> from bandits import agent, environment, simulate
+        >>> coins = environment("bernoulli", means=[0.9, 0.5])
+        >>> log = simulate(coins, [agent("ucb1"), agent("uniform")], horizon=200, replications=10)
+        >>> log.summary().sort_values("regret")["agent"].tolist()
+        ['ucb1', 'uniform']
+        >>> len(log.to_pandas(at=200))  # one row for each agent and replication
+        20
     """
 
     @classmethod
@@ -177,17 +192,28 @@ class Log(Records):
 def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Any:
     """Open the log of one run, or of several runs as one log.
 
-    Returns a `Log`; for neural runs, a `bandits.analysis.results.trial_log.NeuralLog`. If several runs share a cell, or
-    play it with different seeds, its replications are combined (not those of neural runs). The runs may differ in
-    agents, environments or horizon. If cells failed, a `bandits.errors.FailureWarning` says which and why, and tables
-    contain NaN for them.
+    If several runs share a cell, or play it with different seeds, its replications are combined (not those of neural
+    runs). The runs may differ in agents, environments or horizon. If cells failed, a `bandits.errors.FailureWarning`
+    says which and why, and tables contain NaN for them.
 
     Args:
         place: Path or URI of a run folder, a list of them, or a pattern such as ``results/quickstart-*``.
         skip_damaged: Skip damaged log files, and list them in `Log.damaged`. By default, they are an error.
 
+    Returns:
+        A `Log`; for neural runs, a `bandits.analysis.results.trial_log.NeuralLog`.
+
     Raises:
         RunFolderError: There is no run, this version cannot read it, or a file is damaged.
+
+    Example:
+        >>> from bandits import Experiment, agent, environment, load
+        >>> from bandits.runs import start
+        >>> coins = environment("bernoulli", means=[0.9, 0.5])
+        >>> demo = Experiment(name="demo", environments=[coins], agents=[agent("ucb1")], horizon=200, replications=10)
+        >>> run = start(demo, "results/demo")  # as `bandits run` does
+        >>> load("results/demo").summary()["agent"].tolist()
+        ['ucb1']
     """
     opened = _open(place, skip_damaged)
     warn_of_failures(opened.folders, stacklevel=2)

@@ -1,4 +1,4 @@
-"""How sure results are that come from a single log of clicks.
+"""Standard errors for offline evaluation, where all replications replay a single click log.
 
 Replications of `logged` all replay one log. The mean over them differs from the truth for two reasons that more
 replications do not remove: the clicks in the log are a sample, and agents that learn from it learn from that sample.

@@ -1,4 +1,4 @@
-"""Agents in pairs: which is better, and how sure that is. Most functions here are methods of `bandits.Log`."""
+"""Pairwise comparisons of agents, with significance tests. Most functions here are methods of `bandits.Log`."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def comparisons(
     level: float = 0.95,
     most: int | None = None,
 ) -> list[Comparison]:
-    """What `compare` returns, as objects.
+    """Return the comparisons of `compare` as objects.
 
     Where an environment has more than ``most`` pairs, only those of its best agent are returned. They are corrected for
     all.
@@ -244,7 +244,10 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
         BadParameter: The cells do not share their noise.
     """
     if len({facts.noise for facts in cells}) > 1:
-        raise BadParameter(f"agents on {cells[0].environment} were played with different seeds: they share nothing")
+        raise BadParameter(
+            f"agents on {cells[0].environment} were played with different seeds, so their replications are not paired. "
+            "Run them with the same seed"
+        )
     columns = [(log.evidence if facts.block > 1 else log.values)(facts, column, t) for facts in cells]
     common = columns[0][0]
     for replications, _ in columns[1:]:
@@ -261,7 +264,7 @@ def _common_round(cells: Sequence[CellInfo], at: int | None) -> int:
     horizons = sorted({facts.horizon for facts in cells})
     if at is None and len(horizons) > 1:
         shared = set.intersection(*(set(facts.checkpoints.tolist()) for facts in cells))
-        remedy = f"say at which round to compare, such as --at {max(shared)}" if shared else "they share no checkpoint"
+        remedy = f"choose a round to compare at, such as --at {max(shared)}" if shared else "they share no checkpoint"
         raise BadParameter(f"agents on {cells[0].environment} were played for {horizons} rounds: {remedy}")
     return max(facts.checkpoint(at) for facts in cells)
 

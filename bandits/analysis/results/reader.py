@@ -1,4 +1,4 @@
-"""Reading logs: rows of cells from one run folder, several, or memory; nothing that is not asked for.
+"""Lazy reading of logs: the requested rows and columns, from one run folder, several, or memory.
 
 Log rows are sorted by (replication, t), so the value at a round is found by counting: no other column is decoded.
 """
@@ -177,8 +177,8 @@ class Reader:
         (a, x), (b, y) = ([flat(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
         if not np.allclose(x[np.isin(a, b)], y[np.isin(b, a)]):
             raise RunFolderError(
-                f"{facts.agent} on {facts.environment} has other results in {first.place} than in {folder.place}, "
-                "for the same replications: its code has changed between these runs. Leave out one run, or this agent"
+                f"{facts.agent} on {facts.environment} has different results in {first.place} and {folder.place} for "
+                "the same replications: its code has changed between these runs. Leave out one run, or this agent"
             )
         self._compared.add((cell, folder.place))
 

@@ -1,4 +1,4 @@
-"""What was logged, as arrays: values of replications, mean curves and bands."""
+"""Logged values as arrays: values of replications, mean curves and bands."""
 
 from __future__ import annotations
 
@@ -134,8 +134,8 @@ class Records:
         _check_quantity(column)
         if column == "regret" and facts.regret_unknown:
             raise NotLogged(
-                f"nobody knows the regret on {facts.environment}: the log does not say what other arms would have "
-                f"given. Look at the reward (--column reward)"
+                f"regret is unknown on {facts.environment}: the log does not have the rewards of the other arms. Look "
+                "at the reward (--column reward)"
             )
         try:
             return self._reader.values(facts, column, at)
@@ -199,7 +199,10 @@ class Records:
         if kind == "median" and facts.block > 1:
             raise BadParameter("a summarised log has no interval for the median: choose band t or quantiles")
         if kind == "median" and self.replays_log(facts, column):
-            raise BadParameter(f"on {facts.environment} all replications replay one log: choose band t or quantiles")
+            raise BadParameter(
+                f"the median has no interval on {facts.environment}, where all replications replay one log: choose "
+                "band t or quantiles"
+            )
         _, values = (self.values if kind == "quantiles" else self.evidence)(facts, column)
         played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
@@ -261,9 +264,9 @@ class Records:
 def _check_quantity(column: str) -> None:
     """Refuse columns of the log that have no mean over replications."""
     if column == "pulls":
-        raise NotLogged("pulls counts each arm apart: Log.allocation and 'bandits plot --kind allocation' show them")
+        raise NotLogged("pulls has one value for each arm: use Log.allocation or 'bandits plot --kind allocation'")
     if column in ("replication", "t", "learner"):
-        raise NotLogged(f"{column} says what a log row is about: choose a quantity, such as regret or reward")
+        raise NotLogged(f"{column} is an index column of the log: choose a quantity, such as regret or reward")
 
 
 def band_of(t: IntArray, values: FloatArray, kind: BandKind = "t", level: float = 0.95) -> Band:

@@ -1,4 +1,4 @@
-"""Runs that were played apart, read as one: they may differ in agents, environments, replications and seed.
+"""Several runs read as one log: they may differ in agents, environments, replications and seed.
 
 Cells with the same key are one cell, and so are cells that differ in nothing but the seed: their replications are
 independent draws of the same thing. Whatever else would have the same label gets one that tells it apart.

@@ -224,7 +224,7 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
 def pareto(
     log: Records, x: str = "messages", y: str | None = None, at: int | None = None, level: float = 0.95
 ) -> pd.DataFrame:
-    """Return two costs of each cell, and which cells are efficient.
+    """Return two costs of each cell, and which cells are Pareto-efficient.
 
     A cell is efficient if no other agent is better in one cost and at least as good in the other.
 

@@ -1,4 +1,4 @@
-"""Results as people read them: tables of text, which the command line, notebooks and `repr` each lay out their way."""
+"""Results as text tables, which the command line, notebooks and `repr` each lay out in their own way."""
 
 from __future__ import annotations
 

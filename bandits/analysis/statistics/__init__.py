@@ -1,1 +1,1 @@
-"""Intervals, tests and corrections for many comparisons; nothing here knows what a bandit is."""
+"""Confidence intervals, significance tests and multiple-comparison corrections, independent of bandits."""

@@ -1,4 +1,4 @@
-"""Comparisons of agents: each a row of numbers and a sentence for people.
+"""Paired comparisons of agents under common random numbers: statistics, and a sentence for each pair.
 
 Agents of one seed share the noise of a replication, so they are compared on the same replications: the spread that
 counts is that of the difference, often a fraction of either agent's own. Agents of different seeds are compared
@@ -42,7 +42,7 @@ TOGETHER = 10_000  # replications: with more, one test at a time is as fast, and
 
 @dataclass(frozen=True)
 class Sample:
-    """What one agent reached in each replication of an environment.
+    """Results of one agent in each replication of an environment.
 
     Attributes:
         agent: Label.
@@ -99,7 +99,7 @@ class _Test:
 
 @dataclass(frozen=True)
 class Comparison:
-    """Two agents on one environment.
+    """Comparison of two agents on one environment.
 
     Attributes:
         environment: Label.
@@ -237,7 +237,7 @@ def compare_samples(
 
 @dataclass(frozen=True)
 class Gain:
-    """How much better than the reference an agent is, negative where it is worse.
+    """Improvement of an agent over the reference; negative where it is worse.
 
     Attributes:
         mean, low, high: With the interval of this pair alone.

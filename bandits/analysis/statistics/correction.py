@@ -1,4 +1,4 @@
-"""Correction of p-values for the number of tests; scipy lacks Holm's."""
+"""Holm's correction of p-values for multiple comparisons, which scipy lacks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Intervals for a mean over items that several networks were tried on, such as images and models of different seeds.
+"""Confidence intervals for a mean over crossed random effects: items, such as images, and networks of several seeds.
 
 Two results for one image are alike, and so are two results of one network: the replications of such a study are not
 independent, and an interval that takes them for it is too short. Items and networks are crossed here, every network on

@@ -1,10 +1,10 @@
-"""Groups of visitors compared: rates of yes and no, or means of amounts, from totals alone.
+"""Two-sample and multiple-group tests for A/B testing: proportions or means, from summary statistics alone.
 
     a, b = Group(1000, 0.050), Group(1000, 0.095)      # visitors and the share who bought
     interval(b)                                        # where the rate of b may lie
     difference(a, b)                                   # b minus a, with its interval and p-value
     best_of([a, b])                                    # chance that each is the best, and what is lost if it is not
-    split_p([1000, 1000], [0.5, 0.5])                  # were visitors split as planned?
+    split_p([1000, 1000], [0.5, 0.5])                  # test for sample ratio mismatch
 
 A p-value is at most 1 - level exactly if its interval does not hold 0. If more than two groups are compared, say how
 many: p-values and intervals then hold for all pairs together.
@@ -37,7 +37,7 @@ LEAST_EXPECTED = 1  # of yes and of no in each group, for the score to be about 
 
 @dataclass(frozen=True)
 class Group:
-    """What is known of a group.
+    """Summary statistics of a group.
 
     Attributes:
         n: Number of visitors.
@@ -56,9 +56,9 @@ class Group:
             BadParameter: There are no visitors, or a rate is not between 0 and 1.
         """
         if self.n < 1:
-            raise BadParameter(f"a group has at least one visitor, got {self.n}")
+            raise BadParameter(f"a group needs at least one visitor, got {self.n}")
         if self.sd is None and not 0 <= self.mean <= 1:
-            raise BadParameter(f"a rate lies between 0 and 1, got {self.mean:g}: give the sd of amounts")
+            raise BadParameter(f"a rate must be between 0 and 1, got {self.mean:g}: for amounts, also give sd")
 
     @classmethod
     def of(cls, values: FloatArray) -> Group:
@@ -199,7 +199,7 @@ def _score_ends(first: Group, second: Group, z: float) -> tuple[float, float]:
 
 
 def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
-    """Chance that each group has the highest mean, and the mean that is lost on average by choosing it: (K,) each.
+    """Probability that each group has the highest mean, and the expected loss of choosing it: (K,) each.
 
     Every mean is as likely as any other beforehand: afterwards a rate follows a Beta distribution, and the mean of
     amounts Student's. Both numbers are integrals over it, within 1e-3 of the spread. NaN where amounts have fewer than
@@ -240,7 +240,7 @@ def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
 
 
 def split_p(visitors: Sequence[int], shares: Sequence[float]) -> float:
-    """P-value of the chi-squared test that visitors were split in these shares, which need not sum to 1."""
+    """P-value of the chi-squared test for sample ratio mismatch; the planned shares need not sum to 1."""
     from scipy.special import chdtrc
 
     seen, planned = np.asarray(visitors, dtype=np.float64), np.asarray(shares, dtype=np.float64)

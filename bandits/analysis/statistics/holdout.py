@@ -1,7 +1,7 @@
-"""A test set that may be asked again and again (Dwork et al., 2015).
+"""The reusable holdout (Thresholdout): a test set that can be queried adaptively (Dwork et al., 2015).
 
-Who looks at the same test set after each change chooses, in the end, what happens to suit it. So do not look at it. Ask
-for a value, such as an accuracy, and get that of the training data, as long as the test set agrees:
+Evaluating on the same test set after each change overfits it. Here a query for a value, such as an accuracy, returns
+that of the training data, as long as the test set agrees:
 
     |training - test| < T + N(0, s):  the value on the training data
     else:                             the value on the test data + N(0, s)
@@ -26,7 +26,7 @@ __all__ = ["Holdout"]
 
 
 class Holdout:
-    """Answers questions about a test set without giving it away.
+    """A reusable holdout: it answers queries about a test set, and reveals little of it.
 
     Args:
         rows: Number of rows n of the test set.
@@ -37,7 +37,10 @@ class Holdout:
 
     def __init__(self, rows: int, *, threshold: float = 4.0, noise: float = 1.0, seed: int = 0) -> None:
         if rows < 1 or threshold < 0 or noise < 0:
-            raise BadParameter(f"expected rows, and no negative number, got {rows}, {threshold} and {noise}")
+            raise BadParameter(
+                f"rows must be at least 1, and threshold and noise at least 0, got rows={rows}, threshold={threshold} "
+                f"and noise={noise}"
+            )
         self._threshold, self._noise = threshold / np.sqrt(rows), noise / np.sqrt(rows)
         self._draw = np.random.default_rng(seed)
 

@@ -93,7 +93,7 @@ def mean_interval(
     if method == "bootstrap":
         if (most := 1 - 2 / (resamples + 1)) < level - 1e-9:
             raise BadParameter(
-                f"a bootstrap interval from {resamples} samples has a level of at most {most:g}, got {level}"
+                f"level must be at most {most:g} for a bootstrap interval from {resamples} samples, got {level}"
             )
         below, above = _studentised(values, mean, level, seed, resamples)
         error = sd / math.sqrt(n)

@@ -1,7 +1,8 @@
-"""When to stop: a group-sequential test of all pairs of agents, with a bound on the chance of any wrong claim.
+"""Group-sequential test of all pairs of agents, with control of the family-wise error rate.
 
-After R, 2R, 4R, ... replications every pair of agents is looked at; a run stops once every pair is settled. Looking
-often and claiming at the first chance errs far more often than one test does, so the looks share the error:
+After R, 2R, 4R, ... replications every pair of agents is looked at; a run stops once every pair is settled. A pair
+is *separated* if its difference is significant. Stopping at the first significant result errs far more often than one
+test does, so the looks share the error (alpha spending):
 
     look k may spend  alpha_k = alpha / (k (k + 1)),      alpha_1 + alpha_2 + ... <= alpha however many looks,
     and separates a pair if the p-value of its paired t test is at most alpha_k / (m - s),
@@ -54,7 +55,7 @@ State = Literal["separated", "equivalent", "same", "open"]
 
 @dataclass(frozen=True)
 class Verdict:
-    """What the looks so far say about a pair.
+    """State of the sequential test for one pair, after the looks so far.
 
     Attributes:
         state: "separated", "equivalent" (within the margin), "same" (equal in every replication so far), or "open".
@@ -88,7 +89,9 @@ def looks_up_to(first: int, most: int) -> list[int]:
         BadParameter: Not even the first one.
     """
     if most < first:
-        raise BadParameter(f"the first look comes after {first} replications: the most allowed, {most}, is less")
+        raise BadParameter(
+            f"the maximum number of replications must be at least {first}, the size of the first look, got {most}"
+        )
     return [first * 2**k for k in range((most // first).bit_length())]
 
 

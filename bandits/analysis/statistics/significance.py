@@ -1,4 +1,4 @@
-"""Tests of equal means: paired and independent t tests, and how many replications would do."""
+"""Significance tests of equal means: paired and independent t tests, and sample size calculation."""
 
 from __future__ import annotations
 
@@ -153,7 +153,7 @@ def _unknown(difference: float, n: int) -> TestResult:
 
 
 def replications_needed(effect_size: float, alpha: float, power: float) -> float:
-    """Pairs with which a two-sided t test at level alpha separates with this power; inf for no effect.
+    """Pairs that a two-sided t test at level alpha needs to be significant with this power; inf for no effect.
 
     Normal quantiles with Guenther's (1981) correction for Student's t, ``((z_a + z_b) / d)^2 + z_a^2 / 2``. For an
     infinite effect, where all differences are equal, the sign test of `t_tests` decides.

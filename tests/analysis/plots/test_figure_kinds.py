@@ -175,7 +175,7 @@ def test_the_reference_need_not_be_among_the_agents_drawn(log):
 
 
 def test_a_difference_needs_two_agents_that_share_their_noise(log):
-    with pytest.raises(BadParameter, match="reference ucb1 stands for ucb1"):
+    with pytest.raises(BadParameter, match="reference ucb1 is ambiguous: choose one of ucb1"):
         draw(log, "difference", reference="ucb1")
     with pytest.raises(BadParameter, match="'ucb7'"):
         draw(log, "difference", reference="ucb7")
@@ -299,16 +299,16 @@ def test_every_band_of_the_regret_figure_is_that_of_the_log(log, band):
     [
         ("regret", {"band": "bootstap"}, "band must be .* got 'bootstap'. Did you mean 'bootstrap'"),
         ("regret", {"log": "z"}, "log must be auto, x, y, xy or none, got 'z'"),
-        ("regret", {"at": 100}, "at goes with against"),
+        ("regret", {"at": 100}, "at needs against"),
         ("difference", {"log": "y"}, "cannot be logarithmic, differences have both signs"),
-        ("difference", {"at": 100}, "at has no meaning for a figure of kind 'difference': it is for regret, ratio, "),
+        ("difference", {"at": 100}, "at does not apply to a figure of kind 'difference': it is for regret, ratio, "),
         ("distribution", {"log": "xy"}, "cannot be logarithmic, its rows are agents"),
-        ("distribution", {"band": "median"}, "the figure shows median and quantiles anyway"),
-        ("distribution", {"against": "agent.c"}, "against has no meaning for .* it is for regret, ratio"),
-        ("allocation", {"log": "x"}, "log has no meaning for a figure of kind 'allocation'"),
-        ("regret", {"reference": "uniform"}, "reference has no meaning .* it is for difference"),
+        ("distribution", {"band": "median"}, "this figure always shows the median and quantiles"),
+        ("distribution", {"against": "agent.c"}, "against does not apply to .* it is for regret, ratio"),
+        ("allocation", {"log": "x"}, "log does not apply to a figure of kind 'allocation'"),
+        ("regret", {"reference": "uniform"}, "reference does not apply .* it is for difference"),
         ("regret", {"style": "publikation"}, "style must be default or publication, .* Did you mean 'publication'"),
-        ("regret", {"width": "120mm"}, "width is of figures for print: it goes with style publication"),
+        ("regret", {"width": "120mm"}, "width needs style publication, got style 'default'"),
         ("regret", {"style": "publication", "width": "3"}, "width must be one-column .* such as 120mm, got '3'"),
         ("regret", {"style": "publication", "width": "3mm"}, "width must be one-column"),
     ],

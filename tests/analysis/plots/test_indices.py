@@ -33,7 +33,7 @@ def test_late_rewards_show_when_they_arrive(name):
     ("env", "name", "error", "message"),
     [
         (COINS, "thompson_beta", UnsupportedProblem, "thompson_beta has no index to draw"),
-        (environment("bernoulli", prior="uniform", n_arms=13), "ucb1", BadParameter, "has 13 arms: at most 12"),
+        (environment("bernoulli", prior="uniform", n_arms=13), "ucb1", BadParameter, "has 13 arms, but .* at most 12"),
     ],
 )
 def test_what_cannot_be_drawn_is_said(env, name, error, message):

@@ -111,11 +111,11 @@ def finished(shared):
 @pytest.mark.parametrize(
     ("options", "said"),
     [
-        (("--kind", "ration"), "no kind of figure is called 'ration'. Did you mean 'ratio'?"),
-        (("--kind", "ratio", "--kind", "regret", "--out", "f.png"), "2 figures do not go into the one file f.png"),
+        (("--kind", "ration"), "unknown kind of figure 'ration'. Did you mean 'ratio'?"),
+        (("--kind", "ratio", "--kind", "regret", "--out", "f.png"), "cannot write 2 figures to the single file f.png"),
         (
             ("--kind", "allocation", "--log-axes", "x"),
-            "log has no meaning for a figure of kind 'allocation': it is for",
+            "log does not apply to a figure of kind 'allocation': it is for",
         ),
         (("--kind", "difference", "--log-axes", "y"), "cannot be logarithmic, differences have both signs"),
         (
@@ -127,12 +127,12 @@ def finished(shared):
         (("--kind", "distribution", "--at", "61"), "round 61 was not recorded; the nearest checkpoint is"),
         (("--against", "environment.grph"), "Did you mean 'environment.graph'?"),
         (("--against", "agent.c"), "agent.c takes one value for each agent: run with --sweep 'pooled_ucb.c=[...]'"),
-        (("--kind", "cost", "--against", "agent.c"), "against has no meaning for a figure of kind 'cost'"),
+        (("--kind", "cost", "--against", "agent.c"), "against does not apply to a figure of kind 'cost'"),
         (("--style", "print"), "style must be default or publication, got 'print'"),
-        (("--width", "one-column"), "it goes with style publication"),
+        (("--width", "one-column"), "width needs style publication"),
         (("--environment", "freee"), "no environment of this run is called 'freee'. Did you mean 'free'?"),
         (("--agents", "ucb2"), "no agent of this run is called 'ucb2'. Did you mean 'ucb1'?"),
-        (("--out", "f.gif"), "a figure ends in .png, .svg or .pdf, got f.gif"),
+        (("--out", "f.gif"), "a figure must end in .png, .svg or .pdf, got f.gif"),
     ],
 )
 def test_a_wrong_request_gets_one_line(bandits, finished, options, said):

@@ -39,7 +39,7 @@ def test_a_summary_of_another_column_has_its_mean_and_no_bound(log):
     assert table["reward"].to_numpy() == pytest.approx(means[table["cell"]].to_numpy())
     assert table["bound"].isna().all()
     assert "regret" not in table
-    for column, said in (("pulls", "counts each arm apart"), ("t", "choose a quantity"), ("rewrad", "no column")):
+    for column, said in (("pulls", "one value for each arm"), ("t", "choose a quantity"), ("rewrad", "no column")):
         with pytest.raises(NotLogged, match=said):
             log.summary(column=column)
 
@@ -152,7 +152,7 @@ def test_a_column_of_several_values_has_no_mean():
 @pytest.mark.parametrize("column", ["regret", "t", "bound"])
 def test_a_column_of_an_environment_cannot_take_the_place_of_another(column):
     register_environment("costly")(Costly)
-    with pytest.raises(PlayError, match=f"column '{column}'"):
+    with pytest.raises(PlayError, match=f"column name '{column}'"):
         simulate(environment("costly", column=column), agent("ucb1"), horizon=20, replications=5)
 
 

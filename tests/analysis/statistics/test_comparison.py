@@ -68,7 +68,7 @@ def test_the_bootstrap_of_a_few_values_does_not_claim_to_know_the_mean():
 
 
 def test_a_bootstrap_does_not_pretend_to_a_level_beyond_its_samples():
-    with pytest.raises(BadParameter, match=r"at most 0\.999, got 0\.9999"):
+    with pytest.raises(BadParameter, match=r"at most 0\.999 for .* samples, got 0\.9999"):
         mean_interval(np.arange(9.0), 0.9999, method="bootstrap")
 
 

@@ -150,7 +150,7 @@ def test_a_split_is_checked_by_the_chi_squared_test():
 
 
 def test_what_is_no_rate_is_refused():
-    with pytest.raises(BadParameter, match="give the sd of amounts"):
+    with pytest.raises(BadParameter, match="for amounts, also give sd"):
         Group(10, 1.2)
     with pytest.raises(BadParameter, match="at least one visitor"):
         Group(0, 0.0)

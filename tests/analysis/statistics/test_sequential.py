@@ -129,7 +129,7 @@ def test_looks_double():
     assert looks_up_to(50, 400) == [50, 100, 200, 400]
     assert looks_up_to(50, 399) == [50, 100, 200]
     assert looks_up_to(50, 50) == [50]
-    with pytest.raises(BadParameter, match="the first look comes after 50"):
+    with pytest.raises(BadParameter, match="at least 50, the size of the first look"):
         looks_up_to(50, 49)
 
 

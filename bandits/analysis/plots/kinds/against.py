@@ -199,7 +199,7 @@ class _Panel:
             return
         at = np.array(values, dtype=np.float64)
         if log_x and (at <= 0).any():
-            raise BadParameter(f"log x: {self.sweep.parameter} is not positive throughout")
+            raise BadParameter(f"log x needs positive values, but {self.sweep.parameter} has one that is 0 or less")
         if log_x:
             panel.set_xscale("log")
         positions = np.log(at) if log_x else at

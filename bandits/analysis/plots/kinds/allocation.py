@@ -1,4 +1,4 @@
-"""Plays of each suboptimal arm at the horizon, beside those that the bound asks for."""
+"""Allocation figure: pulls of each suboptimal arm at the horizon, next to the lower bound's optimal allocation."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ def draw_cost(
     need_replications(cells)
     cells = [facts for facts in cells if any(opened.logs(facts, column) for column in COMPARATORS)]
     if not cells:
-        raise NotLogged("rewards are costs only where an environment tunes a solver")
+        raise NotLogged("this run has no costs to draw: kind 'cost' needs an environment that tunes a solver")
     labels = chosen.agent_labels
     names = [*labels, *(name for name, _ in COMPARATORS.values())]
     groups = by_environment(cells)

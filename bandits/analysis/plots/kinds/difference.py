@@ -91,7 +91,7 @@ def _reference(opened: Log, cells: list[CellInfo], name: str | None, shown: set[
     choose(opened.cells, [name])  # says what there is
     named = [facts for facts in cells if facts.agent == name] or _called(cells, name)
     if len(named) > 1:
-        raise BadParameter(f"reference {name} stands for {', '.join(facts.agent for facts in named)}: name one of them")
+        raise BadParameter(f"reference {name} is ambiguous: choose one of {', '.join(facts.agent for facts in named)}")
     return named[0] if named else None
 
 
@@ -106,13 +106,17 @@ def _difference(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column
     """Band of the differences in the replications and at the rounds that both have."""
     if facts.noise != other.noise:
         raise BadParameter(
-            f"{facts.agent} and {other.agent} were played with different seeds: their replications are no pairs"
+            f"{facts.agent} and {other.agent} were played with different seeds, so their replications are not paired. "
+            "Run both with the same seed"
         )
     if facts.block > 1 and kind in OF_SINGLES:
         raise BadParameter("a summarised log has no differences of single replications: choose band t")
     one_log = opened.replays_log(facts, column) and opened.replays_log(other, column)
     if one_log and kind == "median":
-        raise BadParameter(f"on {facts.environment} all replications replay one log: choose band t or quantiles")
+        raise BadParameter(
+            f"the median has no interval on {facts.environment}, where all replications replay one log: choose band t "
+            "or quantiles"
+        )
     read = opened.values if kind == "quantiles" else opened.evidence
     (mine, values), (theirs, others) = read(facts, column), read(other, column)
     _, i, j = np.intersect1d(mine, theirs, assume_unique=True, return_indices=True)

@@ -1,4 +1,4 @@
-"""How regret at one round is distributed over replications: a row for each agent, the best mean on top."""
+"""Distribution of regret over replications at one round: a row for each agent, the best mean on top."""
 
 from __future__ import annotations
 
@@ -61,7 +61,10 @@ def draw_distribution(
     log_axes(log, "", {"y": "its rows are agents"})
     check_band(band)
     if band not in _BAND:
-        raise BadParameter(f"band {band}: the figure shows median and quantiles anyway; choose from {', '.join(_BAND)}")
+        raise BadParameter(
+            f"band {band} does not apply, as this figure always shows the median and quantiles: choose from "
+            f"{', '.join(_BAND)}"
+        )
     chosen = opened.select(agents, environments)
     cells, column = chosen.cells, chosen.column(column)
     values = {facts.cell: opened.values(facts, column, facts.checkpoint(at))[1] for facts in cells}

@@ -1,4 +1,4 @@
-"""What messages buy: regret of a population at one round against the messages that its learners exchanged."""
+"""Regret against communication cost in multi-agent bandits: group regret at one round against messages."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def draw_messages(
     cells = [facts for facts in chosen.cells if facts.n_learners is not None]
     cells = [facts for facts in cells if opened.logs(facts, "messages")]
     if not cells:
-        raise NotLogged("nobody exchanges messages where one learner plays alone")
+        raise NotLogged("this run has no messages to draw: kind 'messages' needs a multi-agent environment")
     labels = chosen.agent_labels
     messages = {facts.cell: opened.evidence(facts, "messages", facts.checkpoint(at))[1] for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}

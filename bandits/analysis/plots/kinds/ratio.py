@@ -1,4 +1,4 @@
-"""Mean regret over the lower bound, against the logarithm of the round."""
+"""Ratio of mean regret to the lower bound, against the logarithm of the round."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def draw_ratio(
             opened, against, ratio=True, agents=agents, environments=environments, log=log, band=band, at=at
         )
     if at is not None:
-        raise BadParameter("at goes with against: the ratio over the rounds shows them all")
+        raise BadParameter("at needs against: without it, the figure shows the ratio at all rounds")
     log_t, log_y = log_axes(log, "x")
     check_band(band)
     chosen = opened.select(agents, environments)

@@ -49,7 +49,7 @@ def draw_regret(
             opened, against, column=column, agents=agents, environments=environments, log=log, band=band, at=at
         )
     if at is not None:
-        raise BadParameter("at goes with against: regret over the rounds shows them all")
+        raise BadParameter("at needs against: without it, the figure shows regret at all rounds")
     log_axes(log, "")
     check_band(band)
     chosen = opened.select(agents, environments)

@@ -1,4 +1,4 @@
-"""How a bandit's best arm spreads among the learners of a population."""
+"""Spread of the best arm among the learners of a multi-agent bandit, over time."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def draw_spreading(
     chosen = opened.select(agents, environments)
     cells = [facts for facts in chosen.cells if facts.n_learners is not None]
     if not cells:
-        raise NotLogged("no arm spreads where one learner plays alone")
+        raise NotLogged("this run has a single learner: kind 'spreading' needs a multi-agent environment")
     cells = [facts for facts in cells if opened.logs(facts, "holders")]
     bands = {facts.cell: over_time(opened, facts, band, "holders") for facts in cells}
     cells = [facts for facts in cells if bands[facts.cell].replications]

@@ -1,4 +1,4 @@
-"""Dots and intervals: how much better than the reference each variant of a neural run is, by metric and task."""
+"""Paired differences from the reference variant of a neural run, with confidence intervals, by metric and task."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
 
     tasks = _panels(opened)
     if not tasks:
-        raise NotLogged("there is no variant that others are compared with")
+        raise NotLogged("this run has no reference variant to compare the others with")
     most = max(map(len, tasks.values()))
     across = math.ceil(most / math.ceil(most / _ACROSS))
     width = _LABELS + _PANEL * across

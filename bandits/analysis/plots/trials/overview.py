@@ -1,4 +1,4 @@
-"""The overview of a neural run: its claim, what came out, quality against work, and pictures, in one figure."""
+"""Overview figure of a neural run: its claim, the result, quality against cost, and images."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One grid of what trials kept: measurement, what each method made of it, truth; images, or series."""
+"""Grid of the images or series that trials saved: measurement, each method's reconstruction, and ground truth."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ DASHES = {"solid": "-", "dashed": "--", "dotted": ":", "dash-dotted": "-."}
 
 
 def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = None) -> Figure:
-    """What trials kept: a row for each task and replication, a column for each method.
+    """Draw the tensors that trials saved: a row for each task and replication, a column for each method.
 
     What all variants of a task have alike, such as the measurement, has one column before the others; the truth stands
     last. Of several variants of a method the best is drawn. (1, H, W) and (3, H, W) are images of values in [-1, 1];

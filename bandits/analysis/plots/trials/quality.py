@@ -1,4 +1,4 @@
-"""Quality against work: of each task the most telling metric of every variant, against what it cost."""
+"""Quality against computational cost: the primary metric of every variant, for each task."""
 
 from __future__ import annotations
 
@@ -57,7 +57,9 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
 
     panels = [panel for variants in by_task(opened.variants()) if (panel := _panel(opened, variants)) is not None]
     if not panels:
-        raise NotLogged("no trial says whether more or less of a metric is better: there is no quality to draw")
+        raise NotLogged(
+            "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
+        )
     methods = list(dict.fromkeys(point.method for _, _, points in panels for point in points))
     columns = min(len(panels), 2 if len(panels) <= 4 else 4)
     rows = -(-len(panels) // columns)

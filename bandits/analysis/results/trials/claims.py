@@ -1,4 +1,4 @@
-"""What a neural run says of the claim that it tries: of each task one comparison by its most telling metric."""
+"""Test of a neural run's claim: one comparison for each task, by its primary metric."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _IN_NUMBERS = 6  # tasks whose differences do
 
 @dataclass(frozen=True)
 class Outcome:
-    """Two variants of a task, compared by its most telling metric.
+    """Two variants of a task, compared by its primary metric.
 
     Attributes:
         task: What is asked; empty where there is one task.

@@ -1,4 +1,4 @@
-"""What trials logged, as arrays: metrics of trials and of variants."""
+"""Logged metrics of trials and of variants, as arrays."""
 
 from __future__ import annotations
 

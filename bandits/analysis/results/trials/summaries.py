@@ -128,7 +128,7 @@ def comparisons(
     alpha: float = 0.05,
     level: float = 0.95,
 ) -> list[Comparison]:
-    """What `compare` returns, as objects."""
+    """Return the comparisons of `compare` as objects."""
     variants = log.variants()
     logged = [_metrics(log, variant) for variant in variants]
     counts = _counts(log, variants)
@@ -201,7 +201,10 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
     _known(metric, _metrics(log, *variants))
     better = direction(metric, variants)
     if better is None:
-        raise BadParameter(f"nobody says whether more or less {metric} is better: name it in larger_is_better or so")
+        raise BadParameter(
+            f"cannot tell whether to minimise or maximise {metric}: list it in larger_is_better or smaller_is_better "
+            "of the trial's class"
+        )
     names = sorted({name for variant in variants for name in parameter(variant)})
     for name in by:
         if name not in names:

@@ -27,7 +27,7 @@ __all__ = ["LISTS", "READINGS", "TrialFacts", "Values", "Variant", "inside", "pa
 
 @dataclass(frozen=True)
 class TrialFacts:
-    """Facts about a cell: one row of cells.parquet.
+    """Metadata of a trial: one row of cells.parquet.
 
     Attributes:
         cell: Key.
