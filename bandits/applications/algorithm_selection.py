@@ -1,4 +1,4 @@
-"""Which algorithm suits my problem? Play many random problems of its kind, and say which algorithm loses least.
+"""Algorithm selection: rank bandit algorithms by their Bayesian regret on random Bernoulli instances.
 
 Each replication draws the rates of its arms anew. So intervals cover problems as well as luck.
 """
@@ -40,7 +40,7 @@ _PLANNED = 200  # visitors that bayes_optimal can plan for
 
 @dataclass(frozen=True)
 class Situation:
-    """What somebody knows of a problem before it begins.
+    """Prior knowledge of a problem: its size, click rates and feedback delay.
 
     Attributes:
         arms: Number of arms.
@@ -72,7 +72,8 @@ class Situation:
         agents = agents or self.algorithms
         if stops := [spec.label for spec in agents if spec.gives_answers]:
             raise BadParameter(
-                f"--agents: {stops[0]} stops as soon as it knows the best arm, and serves no visitors then"
+                f"--agents: {stops[0]} is for best-arm identification, and stops before the horizon. Choose agents "
+                "that minimise regret"
             )
         delay = {"delay": f"exponential:{self.late:g}"} if self.late else {}
         batches = {"batch_every": self.batch_every} if self.batch_every > 1 else {}

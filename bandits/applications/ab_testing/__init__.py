@@ -1,1 +1,1 @@
-"""A/B tests: who won and how sure is that (`judge`), and is a bandit better (`planning`, on days of `traffic`)?"""
+"""A/B testing: significance tests of results (`judge`), and A/B tests compared with bandits (`planning`)."""

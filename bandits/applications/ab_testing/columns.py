@@ -1,4 +1,4 @@
-"""Which column of a table of results is which: recognised by its usual names, unless somebody says it."""
+"""Column detection for a table of A/B test results: by usual names, unless the user names the columns."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
     """
     for role in named:
         if role not in USUAL:
-            raise BadParameter(f"a table of results has no {role}: name the columns of {', '.join(USUAL)}")
+            raise BadParameter(f"unknown column role '{role}': choose from {', '.join(USUAL)}")
     columns = {role: table.find(name) for role, name in named.items() if name not in (None, "none")}
     names = {_key(str(name)): str(name) for name in table.frame.columns if name not in columns.values()}
     for role in USUAL.keys() - named.keys():
@@ -82,7 +82,7 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
     if "conversions" not in columns and not named.keys() & {"conversions", "revenue"}:
         goals = [names[name] for name in GOALS.split() if names.get(name) in rest]
         if goals:
-            columns["conversions"] = _only(table, goals, "conversions", "is the test about")
+            columns["conversions"] = _only(table, goals, "conversions", "is the metric of the test")
         elif not columns.keys() & {"revenue", "rate"}:
             numbers = [name for name in rest if _is_amount(table.frame[name])]
             yes_or_no = [name for name in rest if is_yes_no(table.frame[name])]
@@ -119,7 +119,7 @@ def _only(table: Table, names: list[str], role: str, what: str) -> str:
     example = f"{role}={names[0] if names else 'NAME'}"
     amount = ", or revenue=NAME for an amount" if role == "conversions" and not names else ""
     raise BadParameter(
-        f"{table.name}: which column {what}: {candidates}? Add --columns {example}{amount} "
+        f"{table.name}: cannot tell which column {what} (candidates: {candidates}). Add --columns {example}{amount} "
         f"(in Python columns={{'{role}': ...}})"
     )
 

@@ -1,4 +1,4 @@
-"""The days of a test: how long it ran, and what to do if the variants had other shares of the visitors on some days.
+"""Stratification by day: the duration of an A/B test, and its means if the traffic split changed between days.
 
 Visitors of a Sunday differ from those of a Monday. If a variant had a tenth of the visitors on one day and half of them
 on the next, then the totals compare days rather than variants (Simpson's paradox). So means are taken day by day, and
@@ -25,7 +25,7 @@ MOST_DRIFT = 0.05  # of a variant's share of the visitors from day to day
 
 @dataclass(frozen=True)
 class Days:
-    """When visitors came.
+    """The day of each row of a table.
 
     Attributes:
         number: For each row, the number of its day; -1 if it is not known.

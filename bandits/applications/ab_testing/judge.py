@@ -1,4 +1,4 @@
-"""Who won an A/B test, and how sure is it?
+"""Analysis of an A/B test: significance, confidence intervals, sample ratio mismatch and sample size.
 
 For example:
 
@@ -36,18 +36,34 @@ def abtest(
     alpha: float = 0.05,
     decimal: str | None = None,
 ) -> Verdict:
-    """Say which variant of an A/B test won, and how sure that is.
+    """Analyse an A/B test: whether one variant is significantly better than all others.
+
+    Conversion rates are compared by the score test (Fisher's exact test if conversions are rare), and amounts by
+    Welch's t test. With more than two variants, Tukey's correction covers all pairs. A chi-squared test checks for
+    sample ratio mismatch: numbers of visitors that do not fit the planned split.
 
     Args:
-        data: A table with a row for each variant, for each day and variant, or for each visitor.
+        data: A file or a data frame, with a row for each variant, for each day and variant, or for each visitor.
         columns: Names of columns that are not recognised, such as ``{"variant": "page", "conversions": "bought"}``.
-        split: Planned shares of the visitors, in the order of the table, such as "90:10"; all the same by default.
+        split: Planned shares of the visitors, in the order of the table, such as "90:10"; equal by default.
         days: How long the test has run, if the table has no dates.
-        alpha: Accepted probability that a winner is named though variants are equal.
-        decimal: The decimal mark, where a number such as 1,250 does not show it.
+        alpha: Significance level: the accepted probability that a winner is named though variants are equal.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+
+    Returns:
+        A `Verdict`. Its ``winner`` is None unless one variant is significantly better than all others, and
+        ``variants`` has the statistics of each. ``print`` it for the result in words.
 
     Raises:
-        BadParameter: The table cannot be read, or could mean two things.
+        BadParameter: The table cannot be read, or is ambiguous.
+
+    Example:
+        >>> import pandas as pd
+        >>> from bandits import abtest
+        >>> totals = pd.DataFrame({"variant": ["A", "B"], "visitors": [1000, 1000], "conversions": [50, 95]})
+        >>> verdict = abtest(totals)
+        >>> verdict.winner, verdict.split_as_planned
+        ('B', True)
     """
     outcomes = read_outcomes(read_table(data, decimal=decimal), columns or {})
     return judge(outcomes, split=split, days=days, alpha=alpha)
@@ -56,7 +72,7 @@ def abtest(
 def judge(
     outcomes: Outcomes, *, split: str | Sequence[float] | None = None, days: int | None = None, alpha: float = 0.05
 ) -> Verdict:
-    """The verdict on what is known of each variant; for the arguments see `abtest`."""
+    """Test the variants for significant differences; for the arguments see `abtest`."""
     groups, n_variants = outcomes.groups, len(outcomes.groups)
     check_alpha(alpha)
     visitors = [group.n for group in groups]
@@ -68,7 +84,7 @@ def judge(
             f"({', '.join(outcomes.names)}), got {':'.join(f'{share:g}' for share in planned)}"
         )
     if days is not None and days < 1:
-        raise BadParameter(f"the test has run for 1 day or more, got {days}")
+        raise BadParameter(f"days must be at least 1, got {days}")
     days, level = days or outcomes.days, 1 - alpha
     first = max(range(n_variants), key=lambda k: groups[k].mean)
     leads = [difference(group, groups[first], level, n_variants) for group in groups]
@@ -120,7 +136,7 @@ def _shares(split: str | Sequence[float]) -> Sequence[float]:
     try:
         return [float(share) for share in re.split("[:/]", split.replace("%", ""))]
     except ValueError:
-        raise BadParameter(f"the planned split of the visitors is a text such as 90:10, got '{split}'") from None
+        raise BadParameter(f"split must be the planned shares of the visitors, such as 90:10, got '{split}'") from None
 
 
 def _more_visitors(groups: Sequence[Group], first: Group, rival: Group, alpha: float) -> int | None:

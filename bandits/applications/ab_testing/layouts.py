@@ -1,4 +1,4 @@
-"""Tables in which the variants are columns, turned so that each variant has its own rows.
+"""Wide tables of A/B test results, with variants as columns, reshaped so that each variant has its own rows.
 
 Two such layouts:
 

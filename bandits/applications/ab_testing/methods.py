@@ -1,4 +1,4 @@
-"""Ways to find the best variant of a page, and what each costs.
+"""Fixed-horizon, sequential and Thompson sampling designs for an A/B test, and the cost of each.
 
 All end on the last day at the latest, and then ship the variant that looks best. A test that finds a difference earlier
 ships earlier.
@@ -63,7 +63,7 @@ METHODS: dict[str, tuple[Split, Callable[[Plan, float], FloatArray]]] = {
 
 @dataclass(frozen=True)
 class Performance:
-    """What a method does on average.
+    """Mean cost, duration and power of a method.
 
     Attributes:
         method: Its name in `METHODS`.
@@ -119,7 +119,7 @@ def _performance(method: str, plan: Plan, history: History, limits: FloatArray) 
 
 
 def days_needed(plan: Plan, first: float, second: float, alpha: float) -> int | None:
-    """Days until an A/B test tells two rates apart with a power of 80 %; None if it never does.
+    """Days until an A/B test finds a significant difference between two rates with 80 % power; None if never.
 
     Conversions that are not known yet count as none, so the test sees smaller rates, as `traffic.play` has it.
     """

@@ -1,4 +1,4 @@
-"""What a table says of each variant: how many visitors, and what came of them."""
+"""Summary statistics of each variant of an A/B test, read from a table: sample size, mean and spread."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ TOGETHER = ("all", "overall", "total", "sum", "average", "all variants", "all va
 
 @dataclass(frozen=True)
 class Outcomes:
-    """What a table holds.
+    """Summary statistics of the variants, and notes on the table.
 
     Attributes:
         names: Names of the variants.
@@ -114,8 +114,8 @@ def _ask_what_a_row_is(rows: Rows, variants: int) -> None:
     if outcome and len(rows.table) > 10 * variants and is_yes_no(rows.column("conversions")):
         name = rows.columns["visitors"]
         raise BadParameter(
-            f"{rows.table.name}: is each row one visitor, or does '{name}' say how many there were? Add --columns "
-            f"visitors=none or --columns visitors={name} (in Python columns=)"
+            f"{rows.table.name}: cannot tell whether each row is one visitor, or '{name}' counts visitors. Add "
+            f"--columns visitors=none or --columns visitors={name} (in Python columns=)"
         )
 
 
@@ -161,8 +161,8 @@ def _shares(rows: Rows) -> FloatArray:
         return share / 100
     if share.max() > 0.2:
         raise BadParameter(
-            f"{rows.table.name}: column '{name}' holds {share.max():g}. Is that {100 * share.max():g} %, or "
-            f"{share.max():g} %? Write it with the sign, or add a column with the conversions"
+            f"{rows.table.name}: column '{name}' holds {share.max():g}, which may mean {100 * share.max():g} % or "
+            f"{share.max():g} %. Write it with a percent sign, or add a column with the conversions"
         )
     return share
 
@@ -175,8 +175,8 @@ def _join_visits(rows: Rows) -> None:
     alone = frame.groupby(user)[variant].transform("nunique") == 1
     if not alone.any():
         raise BadParameter(
-            f"{rows.table.name}: every visitor saw several variants, by column '{user}'. If it does not tell visitors "
-            "apart, add --columns user=none (in Python columns={'user': None})"
+            f"{rows.table.name}: every visitor saw several variants, according to column '{user}'. If that is not a "
+            f"visitor ID, add --columns user=none (in Python columns={{'user': None}})"
         )
     rows.keep(alone, "of visitors who saw several variants")
     if rows.column("user").duplicated().any():
@@ -195,13 +195,13 @@ def _add_visitors(rows: Rows, codes: IntArray) -> tuple[FloatArray, tuple[Group,
     file, role = rows.table.name, "conversions" if "conversions" in rows.columns else "revenue"
     if role not in rows.columns:
         raise BadParameter(
-            f"{file} has rates, but no numbers of visitors: without them, nobody can say how sure they are"
+            f"{file} has rates, but no numbers of visitors, which a significance test needs. Add a column with them"
         )
     name = rows.columns[role]
     if len(codes) == len(set(codes)):
         raise BadParameter(
-            f"{file}: which column says how many visitors each variant had? Add --columns visitors=NAME (in Python "
-            "columns={'visitors': ...})"
+            f"{file}: cannot tell which column says how many visitors each variant had. Add --columns visitors=NAME "
+            f"(in Python columns={{'visitors': ...}})"
         )
     values = rows.numbers(role, empty_is_0=True)
     if (values > 0).all():

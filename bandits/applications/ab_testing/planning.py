@@ -1,4 +1,4 @@
-"""Before an A/B test: what each of the `methods` would cost on a page, and how reliable it would be."""
+"""Planning of an A/B test by simulation: lost conversions, power and type I error of each of the `methods`."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
 
 
 def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
-    """What each method costs, the same if there is no difference, and what it comes down to."""
+    """Tables of each method's cost and type I error, and a conclusion."""
     rates, days, methods = forecast["rates"], count(forecast["days"], "day"), forecast["methods"]
     traffic = f"{forecast['visitors']:,} visitors a day for {days}"
     if methods:

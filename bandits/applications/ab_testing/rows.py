@@ -1,4 +1,4 @@
-"""The rows of a table of results, and what its columns are."""
+"""Rows of a table of A/B test results, with access to columns by their role."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Days of traffic on several variants of a page, as one batch of visitors a day.
+"""Simulated traffic of an A/B test, as one batch of visitors a day.
 
 Within a day nothing is learnt, so the visitors of each variant are a multinomial number and its conversions a binomial
 one. That is exact, and ten thousand replications take a few array operations for each day.
@@ -22,7 +22,7 @@ __all__ = ["History", "Plan", "Split", "equal_split", "play", "thompson", "top_t
 
 @dataclass(frozen=True)
 class Plan:
-    """What is known about a page.
+    """Design of an A/B test, and the assumed conversion rates.
 
     Args:
         rates: Conversion rate of each variant; the first is the page as it is now.
@@ -30,7 +30,7 @@ class Plan:
         days: Days of the test.
         late: Days that a conversion takes on average, after the visit. 0: the same day.
         weekend: Conversions on Saturdays and Sundays, as a share of those on other days. Day 1 is a Monday.
-        alpha: Chance of a false alarm that the tests accept.
+        alpha: Significance level of the tests: the accepted probability of a type I error.
 
     Raises:
         BadParameter: A value is out of range.
@@ -48,20 +48,20 @@ class Plan:
             raise BadParameter(f"there must be at least 2 conversion rates, got {len(self.rates)}")
         for rate in self.rates:
             if not 0 < rate < 1:
-                raise BadParameter(f"a conversion rate lies between 0 % and 100 %, got {100 * rate:g} %")
+                raise BadParameter(f"a conversion rate must be between 0 % and 100 %, got {100 * rate:g} %")
         if self.visitors < 1 or self.days < 1:
-            raise BadParameter(f"there must be visitors and days, got {self.visitors} a day for {self.days} days")
+            raise BadParameter(f"visitors and days must be at least 1, got {self.visitors} a day for {self.days} days")
         if self.visitors > 10_000_000 or self.days > 1000:
             raise BadParameter(
                 f"at most 10 million visitors a day for 1000 days are possible, got {self.visitors:,} for {self.days:,}"
             )
         if not 0 <= self.late < np.inf:
-            raise BadParameter(f"conversions are late by 0 days or more, got {self.late:g}")
+            raise BadParameter(f"late, the mean delay of a conversion, must be 0 days or more, got {self.late:g}")
         check_alpha(self.alpha)
         if 10 < self.weekend < np.inf:
             raise BadParameter(
-                f"weekend = {self.weekend:g} says that weekends convert {self.weekend:g} times as well as other days, "
-                f"at most 10 times are possible; for {self.weekend:g} %, write {self.weekend / 100:g}"
+                f"weekend must be at most 10, got {self.weekend:g}: it multiplies the conversion rate on weekends. For "
+                f"{self.weekend:g} %, write {self.weekend / 100:g}"
             )
         if not (0 <= self.weekend < np.inf and max(self.season()) * max(self.rates) <= 1):
             raise BadParameter(f"with weekend = {self.weekend:g}, some days would convert less than 0 % or over 100 %")
@@ -84,7 +84,7 @@ class Plan:
 
 @dataclass(frozen=True)
 class History:
-    """What happened in each replication, night by night: all have the shape (days, B).
+    """Daily statistics of each replication: all have the shape (days, B).
 
     Attributes:
         z: Largest ``|z|`` of any variant against the first.

@@ -1,4 +1,4 @@
-"""The verdict on an A/B test: its numbers, and how it reads in words."""
+"""Result of an A/B test: its statistics, and their summary in words."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from ...analysis.statistics.groups import split_p
 
 __all__ = ["Variant", "Verdict", "p_text"]
 
-LEAST_P = 0.001  # below this p-value, visitors were not split as planned
+LEAST_P = 0.001  # below this p-value, there is a sample ratio mismatch
 MOST_TIMES = 20  # as many visitors again as there were: nobody waits so long
 
 
 @dataclass(frozen=True)
 class Variant:
-    """How a variant did.
+    """Statistics of one variant.
 
     Attributes:
         name: As in the table.
@@ -30,7 +30,7 @@ class Variant:
         lead_low, lead_high: Interval for that. All leads hold together.
         p: P-value of no difference from the leader, corrected for all pairs of variants; None for the leader.
         chance: Probability that it is the best.
-        risk: Mean that is lost on average if everybody sees it, because another may be better.
+        risk: Expected loss per visitor if it is shipped, because another variant may be better.
     """
 
     name: str
@@ -48,20 +48,20 @@ class Variant:
 
 @dataclass(frozen=True)
 class Verdict:
-    """What `abtest` returns. ``print`` it for the verdict in words.
+    """Result of `abtest`. ``print`` it for the verdict in words.
 
     Attributes:
-        winner: The variant that is better than every other one; None if that is not decided.
+        winner: The variant that is significantly better than every other one; None if there is none.
         leader: The variant with the highest mean.
         variants: All, in the order of the table.
         unit: What visitors brought, such as "revenue"; None if they converted or not.
-        alpha: Accepted probability that a winner is named though variants are equal.
+        alpha: Significance level: the accepted probability that a winner is named though variants are equal.
         days: How long the test has run; None if that is not known.
         more_visitors: How many more visitors it takes to decide, with a power of 80 %, if the leader is as far ahead as
-            it looks. None if it is decided, or if nobody is ahead.
+            it looks. None if it is decided, or if no variant is ahead.
         more_days: The same in days, at this traffic.
         split: Planned shares of the visitors.
-        split_p: P-value of the visitors seen, if that was the split.
+        split_p: P-value of the chi-squared test for sample ratio mismatch.
         doubt: Why totals of the variants cannot be compared, such as a split that changed during the test, or None.
         remarks: What was assumed about the table, a sentence each.
     """
@@ -81,7 +81,7 @@ class Verdict:
 
     @property
     def split_as_planned(self) -> bool:
-        """Whether the numbers of visitors fit the planned split; if not, something is wrong with the test."""
+        """Whether the numbers of visitors fit the planned split; False means a sample ratio mismatch."""
         return self.split_p >= LEAST_P
 
     def __str__(self) -> str:
@@ -193,19 +193,22 @@ def _patience(verdict: Verdict, rival: Variant) -> list[str]:
 
 
 def _split_line(verdict: Verdict) -> str:
-    """The warning that visitors were not split as planned."""
+    """The warning of a sample ratio mismatch."""
     seen = listed([f"{variant.visitors:,} with {variant.name}" for variant in verdict.variants], "and")
     visitors = [variant.visitors for variant in verdict.variants]
     usual = [_usual_share(n / sum(visitors)) for n in visitors]
-    check = "find out why before you trust the result: perhaps a redirect fails, or some visits are not counted"
+    check = "redirects and tracking before you trust the result"
+    planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
+    mismatch = (
+        f"Sample ratio mismatch: planned {planned}, observed {seen} (chi-squared test, {p_text(verdict.split_p)})."
+    )
     if sum(usual) == 100 and split_p(visitors, usual) > 0.01:
         shares = ":".join(map(str, usual))
         return (
-            f"Visitors were not split equally: {seen}. If that was planned, add --split {shares} (in Python split=); "
-            f"if not, {check}."
+            f"{mismatch} If the observed split was planned, add --split {shares} (in Python split=); if not, check "
+            f"{check}."
         )
-    planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
-    return f"Visitors were not split {planned}: {seen} ({p_text(verdict.split_p)}). First {check}."
+    return f"{mismatch} Check {check}."
 
 
 def _usual_share(share: float) -> int:

@@ -1,4 +1,4 @@
-"""The z test of two conversion rates, and how to look at it more than once.
+"""Two-proportion z test, with sample sizes, group-sequential boundaries and always-valid boundaries.
 
 A test that is read every day until it is significant is wrong far more often than it says. Two remedies are here, both
 as the value that ``|z|`` must reach on each day:
@@ -29,9 +29,12 @@ POWER = 0.8  # with which a test of the length that we name finds a difference
 
 
 def check_alpha(alpha: float) -> None:
-    """Refuse what cannot be meant as the chance of a false alarm, such as 95 %."""
+    """Reject an implausible significance level, such as 95 %."""
     if not 0 < alpha <= 0.5:
-        raise BadParameter(f"alpha is the chance of a false alarm, such as 5 %, at most 50 %; got {100 * alpha:g} %")
+        raise BadParameter(
+            f"alpha, the significance level, must be above 0 and at most 50 %, got {100 * alpha:g} %. A usual value is "
+            "5 %"
+        )
 
 
 def z_scores(conversions: IntArray, visitors: IntArray) -> FloatArray:
@@ -63,11 +66,11 @@ def sample_size_factor(gap: float, error: float, tail: float) -> float:
 
 
 def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
-    """What ``|z|`` must reach at each look, if false alarms at any look have probability alpha.
+    """O'Brien-Fleming boundary: the critical value of ``|z|`` at each look, for an overall type I error of alpha.
 
     Args:
         looks: Share of the visitors seen at each look, increasing to 1.
-        alpha: Chance of a false alarm.
+        alpha: Significance level.
     """
     from scipy.optimize import brentq
 
@@ -89,11 +92,11 @@ def _stays(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) 
 
 
 def always_valid(seen: FloatArray, alpha: float = 0.05) -> FloatArray:
-    """What ``|z|`` must reach so that a false alarm ever happens with probability alpha at most.
+    """Always-valid boundary: the critical value of ``|z|``, for a type I error of at most alpha over all time.
 
     Args:
         seen: Visitors so far, as a share of those for whom the test is made sharpest.
-        alpha: Chance of a false alarm.
+        alpha: Significance level.
     """
     evidence = 2 * math.log(1 / alpha)
     u = seen * (evidence + math.log(1 + evidence))  # variance of the mixture over that of the estimate

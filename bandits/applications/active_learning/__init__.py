@@ -1,1 +1,1 @@
-"""Tables that are labelled in part: what the labels tell, and which rows to label next."""
+"""Pool-based active learning on partly labelled tables: error discovery and regression."""

@@ -1,4 +1,4 @@
-"""Which errors of a classifier are alike, and which of its guesses to check next.
+"""Error discovery by active learning: clusters of a classifier's errors, and the predictions to check next.
 
 A group counts if it is larger than those that errors form by chance: see `most_by_chance`.
 """
@@ -29,7 +29,7 @@ NEIGHBOURS = 10
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of input that goes wrong.
+    """A failure pattern: a cluster of similar inputs that the classifier gets wrong.
 
     Attributes:
         errors: How many errors are of this kind.
@@ -48,7 +48,7 @@ class Kind:
 
 @dataclass(frozen=True)
 class FailureResult:
-    """What `failures` returns. ``print`` it for the words.
+    """Result of `failures`. ``print`` it for a summary.
 
     Attributes:
         answers: Rows of the table.
@@ -115,19 +115,33 @@ def failures(
     next: int = 25,
     decimal: str | None = None,
 ) -> FailureResult:
-    """Say which kind of input a classifier gets wrong, and which answers to check next.
+    """Find the failure patterns of a classifier, and choose the predictions to check next (active learning).
+
+    A pattern is a cluster of errors among nearest neighbours that is significantly larger than by chance. The rows to
+    check next are neighbours of known errors, and others at random.
 
     Args:
-        data: A table with a row for each answer: a file, or a data frame.
-        label: Column with the right answer; empty where nobody has checked.
-        guess: Column with the answer of the classifier.
+        data: A file or a data frame, with a row for each prediction.
+        label: Column with the true label; empty in rows that are not checked yet.
+        guess: Column with the classifier's prediction.
         right: Instead of both, a column that is 1 where the classifier is right, 0 where it is wrong, or empty.
         features: Columns with the embedding of the input: numbers, or a column of lists. Default: all such columns.
-        next: How many rows to name that should be checked next.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        next: Number of rows to propose for checking.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+
+    Returns:
+        A `FailureResult`, with the patterns in ``kinds`` and the rows to check in ``next``. Rows count from 1.
 
     Raises:
-        BadParameter: The table cannot be read, or lacks something.
+        BadParameter: The table cannot be read, or lacks a column.
+
+    Example:
+        >>> import pandas as pd
+        >>> from bandits import failures
+        >>> right = [None if x % 2 else int(x < 160) for x in range(200)]  # half are checked; large x go wrong
+        >>> result = failures(pd.DataFrame({"x": range(200), "right": right}), right="right", next=5)
+        >>> result.checked, [kind.errors for kind in result.kinds], len(result.next)
+        (100, [20], 5)
     """
     if next < 0:
         raise BadParameter(f"next must be at least 0, got {next}")

@@ -1,4 +1,4 @@
-"""A table with the guesses of a classifier, some of which were checked."""
+"""Predictions of a classifier, some with true labels, read from a table."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ __all__ = ["Guesses", "read_guesses"]
 
 @dataclass(frozen=True, eq=False)
 class Guesses:
-    """A row for each input.
+    """Features, predictions and known errors, with a row for each input.
 
     Attributes:
         features: Embedding of the input, (K, n).
@@ -65,11 +65,14 @@ def read_guesses(
         wrong = np.array([np.nan if a is None else float(a != b) for a, b in zip(true, guessed, strict=True)])
         mistakes = [f"{as_text(b)} instead of {as_text(a)}" for a, b in zip(true, guessed, strict=True)]
         if (wrong == 1.0).any() and not (wrong == 0.0).any():
-            raise BadParameter(f"{table.name}: no guess is right; do '{label}' and '{guess}' write answers in one way?")
+            raise BadParameter(
+                f"{table.name}: no prediction in '{guess}' equals its label in '{label}'. Check that both columns "
+                "spell the classes the same way"
+            )
     else:
         raise BadParameter(
-            f"say which columns of {table.name} have the right answer and the guess (label and guess), or which one is "
-            "1 where the guess is right (right)"
+            f"name the columns of {table.name} with the true label and the prediction (label and guess), or else one "
+            "column that is 1 where the prediction is correct (right)"
         )
     others = table.others(label, guess, right)
     words = [name for name in others if is_words(table.column(name)) and not is_lists(table.column(name))]

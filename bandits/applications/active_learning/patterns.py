@@ -1,4 +1,4 @@
-"""Errors that are alike: they lie next to each other.
+"""Failure patterns: connected components of errors in a mutual nearest-neighbour graph.
 
 Two items are linked if each is among the nearest of the other. Linked errors are a group, as in Nguyen and Nguyen,
 "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
@@ -52,7 +52,7 @@ def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
 
 
 def most_by_chance(links: Any, wrong: NDArray[np.bool_]) -> int:
-    """Size that the largest group has in 19 of 20 cases at most, if as many errors lie anywhere."""
+    """Threshold of a permutation test: the 95 % quantile of the largest group's size if errors lie at random."""
     draw = np.random.default_rng(0)
     sizes = [len(groups_of(links, draw.permutation(wrong))[0]) for _ in range(SHUFFLES)]
     return int(np.quantile(sizes, 0.95, method="higher"))

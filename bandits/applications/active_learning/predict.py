@@ -1,4 +1,4 @@
-"""Which rows of a table to measure, so that a polynomial predicts all others.
+"""Active learning for polynomial regression: choose the rows to label by leverage score sampling.
 
 Rows are drawn as in `bandits.numerics.leverage`, always the same ones for the same table. Leaving out each known label
 in turn tells how far a prediction is off.
@@ -31,7 +31,7 @@ HIGHEST = 10  # degree that is chosen by default
 
 @dataclass(frozen=True, eq=False)
 class Prediction:
-    """What `predict` returns. ``print`` it for the words.
+    """Result of `predict`. ``print`` it for a summary.
 
     Attributes:
         known: How many rows are measured.
@@ -39,8 +39,8 @@ class Prediction:
         degree: Total degree of the polynomial.
         terms: Number of its terms.
         predicted: Its value in each row, (K,); None while there are too few labels.
-        error: How far a prediction is off, typically; None without any.
-        spread: How much the labels differ; None without any.
+        error: Weighted root mean squared leave-one-out error; None without predictions.
+        spread: Standard deviation of the labels; None without predictions.
         frame: The table, with a column ``predicted`` if there are predictions.
         note: What was assumed while the table was read; None if nothing was.
     """
@@ -89,18 +89,35 @@ def predict(
     features: Sequence[str] | None = None,
     decimal: str | None = None,
 ) -> Prediction:
-    """Say which rows of a table to measure, so that a model predicts all others; and predict them.
+    """Choose the rows of a table to label, and predict all others by polynomial regression (active learning).
+
+    Rows are chosen by pivotal sampling with leverage scores. Call it once to get the rows to measure, and again with
+    their labels to get predictions.
 
     Args:
-        data: A table with a row for each setting: a file, or a data frame.
-        label: Column with what was measured; empty in other rows. None: nothing is measured yet.
-        count: How many rows you can measure in all.
+        data: A file or a data frame, with a row for each candidate point.
+        label: Column with the measured values; empty in other rows. None: nothing is measured yet.
+        count: Labelling budget: how many rows you can measure in all.
         degree: Total degree of the polynomial. Default: as high as ``count`` allows.
-        features: Columns with the numbers of a setting. Default: all other columns of numbers.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        features: Columns with the coordinates of a point. Default: all other columns of numbers.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+
+    Returns:
+        A `Prediction`, with the rows to measure in ``next``, which count from 1. With enough labels, ``predicted``
+        has a value for each row, and ``error`` the leave-one-out error.
 
     Raises:
-        BadParameter: The table cannot be read or lacks something, or the count is too small.
+        BadParameter: The table cannot be read or lacks a column, or the count is too small.
+
+    Example:
+        >>> import pandas as pd
+        >>> from bandits import predict
+        >>> table = pd.DataFrame({"x": range(100)})
+        >>> rows = [row - 1 for row in predict(table, count=10, degree=2).next]
+        >>> table.loc[rows, "y"] = table.loc[rows, "x"] ** 2  # measure these ten
+        >>> result = predict(table, label="y", count=10, degree=2)
+        >>> result.known, round(result.predicted[50])
+        (10, 2500)
     """
     table = read_table(data, decimal=decimal)
     labels = np.full(len(table), np.nan) if label is None else table.numbers(label, "labels", empty=np.nan)
@@ -111,7 +128,8 @@ def predict(
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
         least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
         raise BadParameter(
-            f"count is {count}, too few for {points.shape[1]} columns: measure {least} rows, or name features"
+            f"count is {count}, too few labels for {points.shape[1]} features: use a count of {least}, or choose fewer "
+            "features"
         )
     terms = polynomials(points, degree)
     chance = chances(leverages(terms), min(count, len(points)))

@@ -1,1 +1,1 @@
-"""What a log of clicks shows: which arm is best for everybody, and which policies would have done better still."""
+"""Offline (off-policy) evaluation on logged bandit feedback: the value of each arm, and of learning policies."""

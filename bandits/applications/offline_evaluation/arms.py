@@ -1,4 +1,9 @@
-"""Which arm would be best if everybody saw it? A log shows that before any policy is played."""
+"""Off-policy comparison of arms: SNIPS estimates with confidence intervals and significance tests.
+
+Self-normalised inverse propensity scoring (SNIPS) estimates an arm's mean reward if every visitor saw it. As in inverse
+propensity scoring (IPS), a row has the weight 1 / propensity; the sum is then divided by that of the weights. Intervals
+and tests use the effective sample size, ``counts_as``. No policy has to be replayed for this.
+"""
 
 from __future__ import annotations
 
@@ -22,14 +27,14 @@ LEVEL = 0.95  # of the intervals, and of calling an arm better
 
 @dataclass(frozen=True)
 class ArmComparison:
-    """How the arms did.
+    """Estimated value of each arm, and whether the best is significantly better.
 
     Attributes:
         rows: One for each arm, the best first: ``arm``, ``visitors`` who saw it, what it brings ``per_1000`` visitors
             with its interval from ``low`` to ``high``, and ``p``: of no difference to the best arm, corrected for the
             number of arms, None for the best.
-        decided: Whether the best arm is better than every other.
-        beats_some: Whether it is better than at least one. Else it may look best by chance.
+        decided: Whether the best arm is significantly better than every other.
+        beats_some: Whether it is significantly better than at least one. Else it may look best by chance.
         words: The conclusion, in a few sentences.
         page: Where a page shows several arms, the row of the best ones together. All the above then says of each of
             them what it says of the best arm.

@@ -1,4 +1,4 @@
-"""Pieces of the sentences about a log of clicks: figures in their unit, and how long a log it would take."""
+"""Phrases for the result of an offline evaluation: figures in their unit, and the log size needed."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MOST_TIMES = 100  # as long as the log is: nobody has a longer one
 
 @dataclass(frozen=True)
 class Unit:
-    """What policies and arms are measured in: ``clicks`` of 1,000 visitors, or else money and the like of one."""
+    """Unit of the value of policies and arms: ``clicks`` per 1,000 visitors, or else reward per visitor."""
 
     clicks: bool
 

@@ -1,7 +1,9 @@
-"""How policies did in the replays of a log, and whether any of them beats what the site could do without learning.
+"""Off-policy evaluation of learning policies by replay, and their comparison with a baseline that does not learn.
 
-The replay decides. The simulator stands beside it, with a check after Dudik, Langford and Li (2011): the rates
-that it was fitted with, held out, must predict the clicks of the visitors and arms that the replay chose.
+The replay decides. A fitted simulator (the direct method) stands beside it, with a check after Dudik, Langford and Li
+(2011): the rates that it was fitted with, held out, must predict the clicks of the visitors and arms that the replay
+chose. That residual is the correction term of a doubly robust estimator. Here it is only a diagnostic: no doubly robust
+estimate is reported.
 """
 
 from __future__ import annotations
@@ -58,7 +60,7 @@ def _chance(replay: Mapping[str, Any]) -> float:
 def conclusions(
     policies: Sequence[Mapping[str, Any]], pairs: Sequence[Mapping[str, Any]], against: Mapping[str, Any], unit: Unit
 ) -> list[str]:
-    """Whether the best policy that learns beats what the site could do without, and which other policies.
+    """Say whether the best learning policy is significantly better than the baseline, and than the other policies.
 
     Args:
         policies: Rows of `rate_policies`.

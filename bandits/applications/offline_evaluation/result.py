@@ -1,4 +1,4 @@
-"""What a log of clicks shows: figures, and what they come down to."""
+"""Result of an offline evaluation: estimates for arms and policies, and conclusions in words."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ LEAST_ROUNDS = 50  # with fewer, no policy is played
 
 @dataclass(frozen=True, eq=False)
 class ClickResult:
-    """What `clicks` returns. ``print`` it for the words and tables.
+    """Result of `clicks`. ``print`` it for the conclusions and tables.
 
     Attributes:
         data: Name of the log.
         log: What the log holds, such as its ``rows``, ``features`` and the columns ``left_out``.
-        arms: How each arm did if everybody saw it: ``arms.rows``, ``arms.best``, and ``arms.words``.
+        arms: SNIPS estimate of each arm's value: ``arms.rows``, ``arms.best``, and ``arms.words``.
         learning: How each policy that was replayed did, the best first.
         pairs: Comparisons of these policies.
         visitors: How many each of them served.

@@ -1,4 +1,4 @@
-"""Ask a log of clicks: how did each arm do, and which policy would have done better still?"""
+"""Offline evaluation of a click log: SNIPS estimates for arms, and replay of learning policies."""
 
 from __future__ import annotations
 
@@ -63,27 +63,42 @@ def clicks(
     seed: int = 0,
     decimal: str | None = None,
 ) -> ClickResult:
-    """Ask a log of clicks how each arm did, and which policy would have done better still.
+    """Evaluate arms and learning policies offline, on a log of clicks or other rewards (off-policy evaluation).
 
-    ``print(clicks("visits.csv", action="page", reward="bought", propensity="equal"))`` gives the answer in words.
+    Each arm's value is estimated by self-normalised inverse propensity scoring (SNIPS), with an interval from the
+    effective sample size. Learning policies are evaluated by replay of the log. For clicks on single arms, a fitted
+    simulator (the direct method) is shown beside the replay.
 
     Args:
         data: A table with a row for each visitor: a data frame or a file; a log of Vowpal Wabbit or Yahoo; what ``obp``
             calls ``bandit_feedback``; or "news_like", which is synthetic.
         action: Column with the arm that the visitor was shown.
-        reward: Column with what it brought, such as 1 for a click and 0 for none.
-        propensity: Column with the probability with which it was shown. If arms were drawn at random: "equal" if all
-            were equally likely, else "shares".
-        position: Where a page shows several arms, and the table has a row for each: the column with their places.
-        features: Columns that describe the visitor. None takes those that can; an empty list takes none.
-        agents: Policies to try. None takes some that suit the log; an empty list takes none, which is quick.
-        visitors: How many each policy serves. None takes up to 1,000.
+        reward: Column with its reward, such as 1 for a click and 0 for none.
+        propensity: Column with the probability with which the logging policy showed that arm. If arms were drawn at
+            random: "equal" if all were equally likely, else "shares".
+        position: For slates, where the table has a row for each arm shown: the column with their positions.
+        features: Columns with the visitor's context. None takes all suitable columns; an empty list takes none.
+        agents: Policies to evaluate. None takes some that suit the log; an empty list takes none, which is quick.
+        visitors: Horizon of a replay: how many visitors each policy serves. None takes up to 1,000.
         replications: How often to replay the log.
         seed: Seed of all randomness.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+
+    Returns:
+        A `ClickResult`, with the estimates for arms in ``arms`` and for policies in ``policies``. ``print`` it for the
+        conclusions and tables.
 
     Raises:
-        BadParameter: One line that says what is wrong with the log.
+        BadParameter: The log cannot be read, or is unsuitable.
+
+    Example:
+        >>> import pandas as pd
+        >>> from bandits import clicks
+        >>> bought = [1] * 25 + [0] * 475 + [1] * 60 + [0] * 440
+        >>> visits = pd.DataFrame({"page": ["old"] * 500 + ["new"] * 500, "bought": bought})
+        >>> result = clicks(visits, action="page", reward="bought", propensity="equal", agents=[])
+        >>> result.arms.best["arm"], round(result.arms.best["per_1000"]), result.arms.decided
+        ('new', 120, True)
     """
     columns = {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal}
     study = ClickStudy(
@@ -93,7 +108,7 @@ def clicks(
 
 
 class ClickStudy:
-    """A log that was read, how its arms did, and what remains to be played.
+    """An offline evaluation in steps: the log, the comparison of its arms, and the replay experiment.
 
     Arguments and errors are those of `clicks`. ``columns`` says which is the action, the reward and the propensity, and
     holds other parameters of `Logged`; with a "position", those of `LoggedPages`.
@@ -115,7 +130,7 @@ class ClickStudy:
         if isinstance(data, str) and data == "shop_like":
             parameters.setdefault("position", "place")
         if "position" in parameters and features:
-            raise BadParameter("visitors are not told apart where a page has several places: leave out the features")
+            raise BadParameter("features are not supported for a log of slates: leave out features or position")
         if features is not None and "position" not in parameters:
             parameters["features"] = features
         self.replay = environment("logged_pages" if "position" in parameters else "logged", data=data, **parameters)
@@ -129,7 +144,7 @@ class ClickStudy:
         rounds = self.about["rounds"]
         if (visitors or 0) > rounds:
             raise BadParameter(
-                f"{self.data} can tell how {rounds:,} visitors would have fared with another policy, not {visitors:,}: "
+                f"{self.data} is long enough to replay {rounds:,} visitors with another policy, got {visitors:,}: "
                 "lower --visitors"
             )
         if self.about["clicks"] in (0, self.about["rows"]):

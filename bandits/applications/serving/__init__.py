@@ -1,1 +1,1 @@
-"""An agent in a service: one visitor at a time, and its state as a file of plain arrays."""
+"""Serving: run an agent in production, one request at a time, and save its state as plain arrays."""

@@ -1,4 +1,4 @@
-"""Arms that are away for one visitor, and arms that come later: what an agent knows, in one that is built for them."""
+"""Changing arm sets in serving: sleeping arms for one request, and arms that are added later."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["Absence", "with_more_arms", "with_room"]
 
 
 class Absence:
-    """Lets an agent choose without some arms.
+    """Sleeping arms: lets an agent choose without some arms.
 
     Args:
         problem: What is played.
@@ -40,14 +40,14 @@ class Absence:
         """
         listed, n_arms = np.atleast_1d(np.array([*absent])), len(self._away)
         if not {*listed.tolist()} <= {*range(n_arms)} or len({*listed.tolist()}) == n_arms:
-            raise BadParameter(f"absent names some of the arms 0 to {n_arms - 1}, and not all, got {[*absent]}")
+            raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {[*absent]}")
         self._away[:] = False
         self._away[listed] = True
         knowledge = take(agent).items()  # not its switches, which say whether arms can be away
         put({path: value for path, value in knowledge if _is_state(value)}, self._twin)
         action = self._twin.act(t, context)
         if np.isin(action, listed).any():
-            raise BadParameter(f"absent leaves too few arms for a list, got {[*absent]}")
+            raise BadParameter(f"absent leaves too few arms to fill a slate, got {[*absent]}")
         return action
 
 
@@ -58,16 +58,22 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
         BadParameter: There are not more, or the problem says something of each arm.
     """
     if not isinstance(n_arms, int | np.integer) or n_arms <= problem.n_arms:
-        raise BadParameter(f"there are {problem.n_arms} arms: give a larger number, got {n_arms!r}")
+        raise BadParameter(f"n_arms must be an integer above the current {problem.n_arms} arms, got {n_arms!r}")
     context = problem.context
     for name in ("observation_sd", "arm_values", "arm_groups", "n_options", "lists", "prices", "budgets"):
         if getattr(problem, name) is not None:
-            raise BadParameter(f"the problem says {name} of its arms: declare a new one, with those of all arms")
+            raise BadParameter(
+                f"cannot add arms to a problem that has {name}: declare a new problem, with {name} for all arms"
+            )
     if context is not None and context.features is not None:
-        raise BadParameter("the features of the arms never change: declare a new problem, with those of all arms")
+        raise BadParameter(
+            "cannot add arms to a problem with fixed arm features: declare a new problem, with features for all arms"
+        )
     noise = problem.noise_sd
     if noise is not None and (noise != noise[0]).any():
-        raise BadParameter("the noise of the arms differs: declare a new problem, with that of all arms")
+        raise BadParameter(
+            "cannot add arms when noise_sd differs between arms: declare a new problem, with noise_sd for all arms"
+        )
     return dataclasses.replace(
         problem, n_arms=int(n_arms), noise_sd=None if noise is None else np.full(n_arms, noise[0])
     )
@@ -85,7 +91,9 @@ def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
-            raise UnsupportedProblem(f"cannot take new arms: its '{path}' has no room for them. Teach a new policy")
+            raise UnsupportedProblem(
+                f"cannot add arms: the agent's state '{path}' cannot be extended. Train a new policy"
+            )
         grown[path] = new.copy()
         grown[path][tuple(map(slice, value.shape))] = value
     return grown

@@ -1,4 +1,4 @@
-"""The probability with which an agent chooses each arm."""
+"""Propensities: the probability with which an agent chooses each arm."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _ELSEWHERE = 2**31  # the first of the replications whose random numbers nobody 
 
 
 class Chances:
-    """What an agent would do, of which only the first replication counts.
+    """Action probabilities of an agent's first replication, exact or by Monte Carlo.
 
     Args:
         agent: The agent. It is only asked, but with other random numbers: let it be one that does not play.

@@ -1,4 +1,4 @@
-"""Saved policies: plain arrays in an ``.npz`` file, and facts as JSON in one of them.
+"""File format of saved policies: plain arrays in an ``.npz`` file, with metadata as JSON in one of them.
 
 Reading a file executes nothing that is in it. A checksum over all arrays finds what was damaged or changed by accident;
 it does not tell who wrote the file.
@@ -65,12 +65,12 @@ def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArra
         with np.load(io.BytesIO(data), allow_pickle=False) as file:
             arrays = {} if damaged else {name: file[name] for name in file.files}
     except _UNREADABLE as error:
-        raise PolicyFileError(f"{path} is no saved policy, or only a part of one: save it again") from error
+        raise PolicyFileError(f"{path} is not a saved policy, or is truncated: save it again") from error
     checksum = arrays.pop(_CHECKSUM, None)
     if not damaged and (checksum is None or _FACTS not in arrays):
-        raise PolicyFileError(f"{path} holds arrays, but no policy: those are written by Policy.save")
+        raise PolicyFileError(f"{path} holds arrays, but no policy: load a file that Policy.save wrote")
     if damaged or not np.array_equal(checksum, _checksum(arrays)):
-        raise PolicyFileError(f"{path} is not what was saved, it was damaged or changed: save it again")
+        raise PolicyFileError(f"{path} fails its checksum, so it was damaged or changed: save it again")
     facts = json.loads(arrays.pop(_FACTS).tobytes())
     if facts["format"] != FORMAT:
         raise PolicyFileError(f"{path} was saved by version {facts['version']} of this package: install that, or later")

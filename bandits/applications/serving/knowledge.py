@@ -1,4 +1,4 @@
-"""What an agent knows, taken out of it, and put into another one that was constructed alike.
+"""Agent state: extract it from one agent, and restore it in another that was constructed alike.
 
 It is a dictionary from paths in the agent, such as "models/theta", to what lies there. Arrays, numbers and texts can
 be moved. Anything else, such as a generator of random numbers, must be as it is in a new agent. The engine's own random

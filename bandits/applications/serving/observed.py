@@ -1,4 +1,4 @@
-"""What a service passes to a policy, checked: contexts, the arms that were shown, what came of them, and budgets."""
+"""Validation of a policy's inputs: contexts, arms, rewards, observations, costs and budgets."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def check_reward(problem: Problem, reward: Any) -> None:
     low, high = problem.reward_range if problem.reward_range and problem.n_places is None else (-math.inf, math.inf)
     number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
     if not number or not low <= reward <= high:
-        raise BadParameter(f"a reward is a number in [{low:g}, {high:g}], as the problem says, got {reward!r}")
+        raise BadParameter(f"reward must be a number in [{low:g}, {high:g}], got {reward!r}")
 
 
 def _floats(values: Any, expected: str) -> FloatArray:
@@ -49,13 +49,11 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     if context is None and facts.features is not None:
         context = facts.features[..., 0]
     shape = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
-    features = None if context is None else _floats(context, "a context is an array of numbers")
+    features = None if context is None else _floats(context, "context must be an array of numbers")
     if features is None or features.shape != shape:
-        raise BadParameter(
-            f"a context has the shape {shape} here, got {'none' if features is None else features.shape}"
-        )
+        raise BadParameter(f"context must have the shape {shape}, got {'none' if features is None else features.shape}")
     if not (np.abs(features) <= _MOST).all():
-        raise BadParameter(f"a context holds NaN or a number beyond {_MOST:g}: take it out, or scale it")
+        raise BadParameter(f"context holds NaN or a number beyond {_MOST:g}: remove that feature, or scale it")
     return repeated(features)
 
 
@@ -68,17 +66,17 @@ def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
     """The arm that a service has shown, or the list of arms."""
     if problem.n_places is None:
         if arm not in range(problem.n_arms):
-            raise BadParameter(f"an arm is a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
+            raise BadParameter(f"arm must be a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
         return int(arm)
     listed = np.atleast_1d(np.asarray(arm))
     named = [entry for entry in listed.tolist() if entry != -1]  # an empty place
     if len(listed) != problem.n_places or len({*named}) < len(named) or not {*named} <= {*range(problem.n_arms)}:
         raise BadParameter(
-            f"a list has {problem.n_places} different arms from 0 to {problem.n_arms - 1}, the first place first, got "
-            f"{arm!r}"
+            f"a slate must list {problem.n_places} different arms from 0 to {problem.n_arms - 1}, in order of "
+            f"position, got {arm!r}"
         )
     if problem.lists is not None and not (problem.lists == listed).all(axis=1).any():
-        raise BadParameter(f"the list {listed.tolist()} is not among those allowed")
+        raise BadParameter(f"the slate {listed.tolist()} is not among those that Problem.lists allows")
     return tuple(map(int, listed))
 
 
@@ -96,27 +94,32 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
     """
     levels, places = problem.observation_sd, problem.n_places
     if places is None and (observations is None) != (levels is None):
-        raise BadParameter("observations belong to problems with side observations, and those need them")
+        raise BadParameter("observations must be given if the problem has side observations, and only then")
     if observations is None:
         if places is not None:
-            raise BadParameter(f"say what each of the {places} places showed: observations=[0, 1, None]")
+            raise BadParameter(
+                f"observations are required for each of the {places} positions of the slate, for example "
+                "observations=[0, 1, None]"
+            )
         return None
-    values = _floats(observations, "observations are numbers, one for each arm")
+    values = _floats(observations, "observations must be numbers, one for each arm")
     if places is not None:
         low, high = problem.reward_range or (-np.inf, np.inf)
         if values.shape != (places,) or ((values < low) | (values > high)).any() or np.isinf(values).any():
             raise BadParameter(
-                f"there is one observation for each of {places} places, in [{low:g}, {high:g}] or None, got "
+                f"observations must have one entry for each of {places} positions, in [{low:g}, {high:g}] or None, got "
                 f"{observations!r:.80}"
             )
         return np.where(np.array(arm) >= 0, values, np.nan)  # nobody sees an empty place
     assert levels is not None  # or else observations would be None
     if values.shape != (problem.n_arms,):
-        raise BadParameter(f"there is one observation for each of {problem.n_arms} arms, got {values.shape}")
+        raise BadParameter(
+            f"observations must have one entry for each of {problem.n_arms} arms, got shape {values.shape}"
+        )
     seen = np.isfinite(levels[arm])
     if (missing := np.flatnonzero(seen & ~np.isfinite(values))).size:
         k = missing[0]
-        raise BadParameter(f"arm {arm} shows arm {k}, whose observation must be a finite number, got {values[k]:g}")
+        raise BadParameter(f"arm {arm} observes arm {k}, whose observation must be a finite number, got {values[k]:g}")
     return np.where(seen, values, 0.0)
 
 
@@ -124,12 +127,14 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
     """What a round has spent of each budget, (D,); None if there are no budgets. To skip a round costs nothing."""
     if problem.budgets is None:
         if costs is not None:
-            raise BadParameter("costs belong to problems with budgets, and this one has none: Problem(budgets=...)")
+            raise BadParameter(
+                "costs were given, but the problem has no budgets: leave out costs, or use Problem(budgets=...)"
+            )
         return None
     n = len(problem.budgets)
     if costs is None and arm == problem.n_arms - 1:
         return np.zeros(n)
-    expected = f"say what the round has spent of each of {n} budgets, at most 1: costs={[0.5] * n}"
+    expected = f"costs must have one entry in [0, 1] for each of {n} budgets, such as costs={[0.5] * n}"
     paid = np.atleast_1d(_floats(costs, expected))
     if paid.shape != (n,) or not ((paid >= 0) & (paid <= 1)).all():
         raise BadParameter(f"{expected}, got {costs!r:.80}")
@@ -138,7 +143,7 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
 
 def budgets_of(budgets: ArrayLike) -> FloatArray:
     """Budgets as a new array (D,)."""
-    expected = "budgets are numbers of at least 1, for a round can spend one unit: [250]"
+    expected = "budgets must be a list of numbers of at least 1 (the most that a round can spend), such as [250]"
     units = _floats(budgets, expected)
     if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():
         raise BadParameter(f"{expected}, got {budgets!r:.80}")

@@ -1,14 +1,14 @@
-"""An agent in a service: it chooses for one visitor after the other, and learns from rewards as they come.
+"""Serving a policy: an agent chooses an arm for each request, and learns from rewards as they arrive.
 
     policy = Policy(agent("thompson_beta"), Problem(n_arms=3, reward_range=(0.0, 1.0)))
-    t, arm = policy.act()           # a visitor comes: show this arm, and remember t
+    t, arm = policy.act()           # for each request: show this arm, and remember t
     policy.update(t, reward=1.0)    # later, if at all
     policy.save("policy.npz")
     policy = Policy.load("policy.npz")
 
 The agent plays as replication 0 of a simulation with the same seed does, to the last bit, if rewards come at once. A
-batch has at least two replications (see `bandits.simulation.loop`): the second learns the same as the first, and nobody
-sees what it chooses.
+batch has at least two replications (see `bandits.simulation.loop`): the second learns the same as the first, and its
+choices are discarded.
 """
 
 from __future__ import annotations
@@ -44,11 +44,11 @@ __all__ = ["Choice", "Policy"]
 
 
 class Choice(NamedTuple):
-    """What a visitor gets to see.
+    """The decision for one request.
 
     Attributes:
         t: Number of the round, for `Policy.update`.
-        arm: The arm, 0..K-1; where the problem asks for lists, a tuple of arms, the first place first.
+        arm: The arm, 0..K-1; for a slate, a tuple of arms in order of position.
     """
 
     t: int
@@ -63,22 +63,31 @@ class _Waiting(NamedTuple):
 
 
 class Policy:
-    """An agent that chooses for one visitor at a time.
+    """An agent for production: it chooses an arm for one request at a time, and learns from delayed rewards.
 
     Args:
         agent: The agent, as for a simulation: ``agent("thompson_beta")``.
-        problem: What the agent may know. Of an environment only its `Problem` is taken, not its means.
-        horizon: How many rounds you expect; some agents choose their parameters by it.
+        problem: A `Problem`: what the agent may know. Of an environment only its `Problem` is taken, not its means.
+        horizon: Expected number of requests; some agents choose their parameters by it.
         seed: Seed of the agent's randomness.
-        most_waiting: How many rounds can wait for their reward; the oldest are forgotten.
+        most_waiting: How many requests can wait for their reward; the oldest are dropped.
 
     Attributes:
-        t: Rounds so far.
+        t: Number of requests (rounds) so far.
         left: What is left of each budget, (D,); None without budgets.
 
     Raises:
         BadParameter: A parameter is wrong, or the horizon is missing.
-        UnsupportedProblem: The agent cannot play the problem, or not in a service.
+        UnsupportedProblem: The agent cannot play the problem, or cannot be served.
+
+    Example:
+        >>> from bandits import Policy, Problem, agent
+        >>> policy = Policy(agent("thompson_beta"), Problem(n_arms=3, reward_range=(0.0, 1.0)))
+        >>> t, arm = policy.act()  # for each request
+        >>> policy.update(t, reward=1.0)  # when its reward arrives
+        >>> policy.save("policy.npz")
+        >>> Policy.load("policy.npz").t
+        1
     """
 
     def __init__(
@@ -95,9 +104,9 @@ class Policy:
             check_whole("horizon", horizon, 1)
         check_whole("most_waiting", most_waiting, 1)
         if not isinstance(agent, Spec) or agent.kind != "agent":
-            raise BadParameter(f"the agent comes first, declared with agent(...), got {agent!r:.80}")
+            raise BadParameter(f"the first argument must be an agent, declared with agent(...), got {agent!r:.80}")
         if isinstance(problem, Spec) and problem.kind != "environment":
-            raise BadParameter(f"the problem is a Problem, or declared with environment(...), got {problem.label}")
+            raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem.label}")
         stated: Problem = problem.build(Streams(seed, MIN_LANES)).problem if isinstance(problem, Spec) else problem
         check(agent, stated)
         self.spec, self.seed, self.most_waiting = agent, int(seed), int(most_waiting)
@@ -114,15 +123,15 @@ class Policy:
         self._absence: Absence | None = None
 
     def act(self, context: ArrayLike | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
-        """Choose an arm for the next visitor; the last one, to skip the round, once a budget has no unit left.
+        """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
 
         Args:
             context: Features of the round: shape (d, K), or (d,) if all arms share them. None if there are none, or if
                 they never change.
             arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
                 the probability of their own choice cannot.
-            absent: Arms that this visitor cannot get, such as what is sold out. Index policies, Thompson sampling and
-                linear agents can leave them out.
+            absent: Sleeping arms: those unavailable for this request, such as sold-out items. Index policies, Thompson
+                sampling and linear agents can leave them out.
         """
         if arm is not None and Abilities.of(self._agent).learns_own_choices:
             raise BadParameter(f"agent {self.spec.label} learns only from arms that it chose: leave out arm={arm}")
@@ -132,7 +141,7 @@ class Policy:
         seen, t = context_of(self.problem, context), self.t + 1
         if absent := [*absent]:
             if arm is not None:
-                raise BadParameter("say which arm to use, or which are absent, and not both")
+                raise BadParameter("arm and absent cannot be combined: pass only one of them")
             self._absence = self._absence or Absence(self.problem, self._new_agent)
             arm = self._validator.action(self._absence.choose(self._agent, t, seen, absent))[..., 0].tolist()
         chosen = self._validator.action(self._agent.act(t, seen))[..., 0].tolist()
@@ -154,22 +163,25 @@ class Policy:
 
         Args:
             t: The round, as `act` gave it.
-            reward: The reward of that round; leave it out for a list.
+            reward: The reward of that round; leave it out for a slate.
             observations: What each arm showed, shape (K,), if the problem has side observations; anything, such as None
-                or NaN, for arms that showed nothing. Of a list, what each place showed, shape (M,), and None where
-                nobody looked.
+                or NaN, for arms that showed nothing. For a slate, the feedback at each position, shape (M,), and
+                None where the position was not examined.
             costs: What the round has spent of each budget, if the problem has some, (D,).
         """
         if not isinstance(t, int | np.integer):
-            raise BadParameter(f"t is the whole number that act returned, got {t!r}")
+            raise BadParameter(f"t must be the whole number that act returned, got {t!r}")
         if t not in self._waiting:
-            raise BadParameter(f"round {t} waits for no reward: it was not played, has had its reward, or is too old")
+            raise BadParameter(
+                f"round {t} is not pending: it was never played, already has its reward, or was dropped (see "
+                "most_waiting)"
+            )
         check_reward(self.problem, reward)
         shown = observed(self.problem, self._waiting[t].arm, observations)
         paid = spent(self.problem, self._waiting[t].arm, costs)
         arm, notes = self._waiting.pop(t)
         # each counts as a round of its own, because rewards that come together need different random numbers, and not
-        # as one before the last visitor: agents that forget count rounds
+        # as one before the last request: agents that forget count rounds
         self._learnt = max(self._learnt + 1, self.t)
         if t != self.t or self._reminded:
             self._round_state.remind(self._learnt, [repeated(note) for note in notes])
@@ -189,11 +201,13 @@ class Policy:
         """
         problem = with_more_arms(self.problem, n_arms)
         if any(waiting.notes for waiting in self._waiting.values()):
-            raise BadParameter(f"{len(self._waiting)} rounds wait for their reward: first update them")
+            raise BadParameter(
+                f"cannot add arms while {len(self._waiting)} rounds wait for their reward: call update for them first"
+            )
         return self._changed(problem, self.horizon)
 
     def with_budget(self, budget: ArrayLike, horizon: int) -> Policy:
-        """The same policy with new money, such as that of the next day; what was left is gone.
+        """Return the same policy with a new budget, such as that of the next day; what was left is discarded.
 
         Args:
             budget: What may be spent of each resource from now on, (D,).
@@ -202,7 +216,10 @@ class Policy:
         check_whole("horizon", horizon, 1)
         new_money, budgets = budgets_of(budget), self.problem.budgets
         if self.left is None or budgets is None or len(new_money) != len(budgets):
-            raise BadParameter(f"the problem has {0 if budgets is None else len(budgets)} budgets, got {budget!r:.80}")
+            raise BadParameter(
+                f"budget must have one entry for each of the problem's {0 if budgets is None else len(budgets)} "
+                f"budgets, got {budget!r:.80}"
+            )
         problem = dataclasses.replace(self.problem, budgets=budgets - self.left + new_money)  # with what was spent
         new = self._changed(problem, self.t + horizon)
         new.left = new_money
@@ -216,18 +233,23 @@ class Policy:
         return new
 
     def play(self, environment: Spec, rounds: int) -> FloatArray:
-        """Learn in a simulation, before the first visitor comes; return the rewards, shape (rounds,)."""
+        """Train in a simulation, before the first request; return the rewards, shape (rounds,)."""
         if environment.arrivals is not None:
-            raise BadParameter(f"rewards of {environment.label} are late, and here they come at once: leave that out")
+            raise BadParameter(
+                f"{environment.label} has delayed feedback, which Policy.play does not support: remove the delay"
+            )
         check_whole("rounds", rounds, 0)
         world = environment.build(Streams(self.seed, MIN_LANES))
         if method(world, "refuse"):
             raise BadParameter(
-                f"{environment.label} shows what one arm brought in each round, not any: teach the policy these rounds "
-                "with act(context, arm=...) and update"
+                f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
+                "policy on its rows with act(context, arm=...) and update"
             )
         if method(world, "renewed"):
-            raise BadParameter(f"{environment.label} replaces arms, and the arms of a policy stay")
+            raise BadParameter(
+                f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
+                "with fixed arms"
+            )
         if world.problem.n_arms != self.problem.n_arms:
             raise BadParameter(
                 f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
@@ -236,7 +258,8 @@ class Policy:
         shows, expected = world.problem.observation_sd, self.problem.observation_sd
         if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
             raise BadParameter(
-                f"in {environment.label}, other arms are shown than the policy knows: train it on its own"
+                f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
+                "environment with the same graph"
             )
         rewards = np.empty(rounds)
         for i in range(rounds):
@@ -315,7 +338,7 @@ class Policy:
             UnknownName: No agent of its name is registered; load the plug-in that it comes from first.
         """
         facts, arrays = read(path)
-        saved = f"{path} was saved by bandits {facts['version']}: go on with that version, for in {__version__}, "
+        saved = f"{path} was saved by bandits {facts['version']}: load it with that version. In {__version__}, "
         try:
             saved_agent = {"defaults": FORMER_DEFAULTS.get(facts["agent"]["name"]), **facts["agent"]}
             policy = cls(Spec.from_json("agent", saved_agent), problem_of(facts["problem"]), **facts["options"])
@@ -335,9 +358,9 @@ class Policy:
             expected |= {key for key, value in current.items() if is_plain(value)}
         key = difference(knowledge, {key: current[key] for key in current if key in knowledge or key in expected})
         if facts["streams"] != STREAM_VERSION:
-            raise PolicyFileError(f"{saved}random numbers are others")
+            raise PolicyFileError(f"{saved}the random streams are different")
         if key is not None:
-            raise PolicyFileError(f"{saved}agent {policy.spec.name} has another '{key}'")
+            raise PolicyFileError(f"{saved}agent {policy.spec.name} has a different '{key}'")
         policy.t, policy._learnt, _ = facts["rounds"]
         if policy.left is not None:
             policy.left[:] = facts["left"]
@@ -357,15 +380,16 @@ class Policy:
         put(knowledge, new)
         if (path := difference(knowledge, take(new, public=self.spec.built_in))) is not None:
             raise PolicyFileError(
-                f"agent {self.spec.label} cannot be saved or copied: a new one has no room for its '{path}' "
-                f"({type(knowledge.get(path)).__name__}). Keep what it learns in arrays"
+                f"agent {self.spec.label} cannot be saved or copied: its attribute '{path}' "
+                f"({type(knowledge.get(path)).__name__}) cannot be restored in a new agent. Keep what it learns in "
+                "arrays"
             )
         return knowledge, new
 
     def _new_agent(self, problem: Problem | None = None, streams: Streams | None = None) -> Any:
         """An agent that knows nothing yet.
 
-        Those of the package get the horizon only where they need it: more visitors may come.
+        Those of the package get the horizon only where they need it: more requests may come.
         """
         problem, streams = problem or self.problem, streams or Streams(self.seed, MIN_LANES)
         if not self.spec.built_in:
@@ -376,5 +400,5 @@ class Policy:
             if self.horizon is not None:
                 return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
             if "horizon" in str(error):
-                raise UnsupportedProblem(f"{error}, or say how many rounds you expect, with horizon=") from None
+                raise UnsupportedProblem(f"{error}, or pass the expected number of rounds as horizon=") from None
             raise

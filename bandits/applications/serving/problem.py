@@ -1,4 +1,4 @@
-"""What is known of the arms in a service: a `Problem` without anything that only a simulation has."""
+"""The `Problem` of a served policy: validation, and conversion to plain data without simulation-only fields."""
 
 from __future__ import annotations
 
@@ -58,44 +58,51 @@ def check(agent: Spec, problem: Problem) -> None:
         raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem!r}")
     can = lookup("agent", agent.name).abilities
     if problem.episode is not None:
-        raise UnsupportedProblem(f"agent {agent.label}: a service has visitors who come one by one, and no episodes")
+        raise UnsupportedProblem(f"agent {agent.label}: a policy serves single requests, and does not support episodes")
     if problem.n_learners is not None or can.plays_population:
-        raise UnsupportedProblem(f"agent {agent.label}: a service has one learner, and not a population")
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a policy has one learner, and does not support multi-agent bandits"
+        )
     if problem.box is not None or can.chooses_points:
-        raise UnsupportedProblem(f"agent {agent.label}: a service shows arms, and this looks for a point")
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a policy chooses arms, and does not support continuous optimisation. Use "
+            "bandits.search"
+        )
     if can.is_oracle:
-        raise UnsupportedProblem(f"agent {agent.label}: in a service, nobody can tell it which arm is the best")
+        raise UnsupportedProblem(
+            f"agent {agent.label}: an oracle needs the true best arm, which a policy does not know"
+        )
     if problem.budgets is not None and can.learns_own_choices:
         raise UnsupportedProblem(
-            f"agent {agent.label}: learns only from arms that it chose, and a spent budget chooses for it: play "
-            "thompson_lp"
+            f"agent {agent.label}: learns only from arms that it chose, but a policy overrides its choice when a "
+            "budget is spent. Use thompson_lp"
         )
     if problem.absent is not None:
         raise UnsupportedProblem(
-            f"agent {agent.label}: a service says of each visitor which arms are away, with act(absent=...): leave "
-            "absent out of the problem"
+            f"agent {agent.label}: a policy takes sleeping arms with each request. Leave absent out of the problem, "
+            "and use act(absent=...)"
         )
     if problem.n_arms < 1:
-        raise BadParameter(f"a problem has at least 1 arm, got n_arms={problem.n_arms}")
+        raise BadParameter(f"a problem needs at least 1 arm, got n_arms={problem.n_arms}")
     n, places = problem.n_arms, problem.n_places
     if places is not None and not 1 <= places <= n:
-        raise BadParameter(f"n_places must be from 1 to the {n} arms there are, got {places}")
+        raise BadParameter(f"n_places, the slate size, must be from 1 to n_arms={n}, got {places}")
     if problem.lists is not None:
         try:
             longest = lists_of(problem.lists, n).shape[1]
         except ValueError as error:
             raise BadParameter(str(error)) from None
         if places is None or longest > places:
-            raise BadParameter(f"lists name up to {longest} arms: say n_places={longest}, got {places}")
+            raise BadParameter(f"lists has slates of up to {longest} arms: set n_places={longest}, got {places}")
     for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (places,))):
         if (value := getattr(problem, name)) is not None and np.shape(value) != shape:
-            raise BadParameter(f"{name} has the shape {shape} for {n} arms, got {np.shape(value)}")
+            raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {np.shape(value)}")
     for name in ("arm_values", "arm_groups", "prices"):
         if (value := getattr(problem, name)) is not None and len(value) != n:
-            raise BadParameter(f"{name} has an entry for each of {n} arms, got {len(value)}")
+            raise BadParameter(f"{name} must have an entry for each of {n} arms, got {len(value)}")
     if problem.reward_range is not None and not problem.reward_range[0] <= problem.reward_range[1]:
         low, high = problem.reward_range
-        raise BadParameter(f"reward_range goes from the lowest reward to the highest, got {low:g} to {high:g}")
+        raise BadParameter(f"reward_range must be (lowest, highest), got {low:g} to {high:g}")
 
 
 def of_known_noise(problem: Problem) -> Problem:

@@ -1,1 +1,1 @@
-"""The best settings of a function or a command, by any optimiser, within a budget of tries."""
+"""Hyperparameter tuning of a function, a command or neural trials, within a budget of evaluations."""

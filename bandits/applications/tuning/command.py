@@ -1,4 +1,4 @@
-"""A command as a function: settings go into its text, and a number comes out of what it prints."""
+"""A command as an objective function: hyperparameters fill its placeholders, and its output gives the value."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
 @dataclass(frozen=True)
 class Command:
-    """A command with placeholders such as ``{lr}`` for settings. It runs without a shell.
+    """A command with placeholders such as ``{lr}`` for hyperparameters. It runs without a shell.
 
     Attributes:
         text: The command.
@@ -40,10 +40,12 @@ class Command:
         """Raise `BadParameter` for a placeholder without a setting, or a setting without a placeholder."""
         known = {*names}
         if missing := sorted(self.settings - known - {"seed"}):
-            raise BadParameter(f"nobody says what {{{missing[0]}}} can be: add --sweep {missing[0]}=LOW..HIGH")
+            raise BadParameter(f"the placeholder {{{missing[0]}}} has no range: add --sweep {missing[0]}=LOW..HIGH")
         if unused := sorted(known - self.settings):
             hint = did_you_mean(unused[0], self.settings)
-            raise BadParameter(f"the command has no placeholder {{{unused[0]}}} for the setting of that name.{hint}")
+            raise BadParameter(
+                f"the command has no placeholder {{{unused[0]}}} for the hyperparameter of that name.{hint}"
+            )
 
     def __call__(self, **settings: Any) -> float:
         """Run it and return the number; raise `RuntimeError` if it fails or prints none."""

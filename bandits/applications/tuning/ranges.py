@@ -1,4 +1,4 @@
-"""What a setting can be: numbers of an interval, or some values."""
+"""Search spaces: the range of a hyperparameter, as an interval or a list of values."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
 
 @dataclass(frozen=True)
 class Range:
-    """The values of one setting. Optimisers see a share of it, from 0 to 1.
+    """The values of one hyperparameter. Optimisers see it scaled to [0, 1].
 
     Attributes:
         low: Lowest number.
@@ -58,7 +58,7 @@ def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
         BadParameter: One is neither an interval nor a list of values.
     """
     if not settings:
-        raise BadParameter("there is nothing to search: say what each setting can be, such as lr=0.0001..0.1")
+        raise BadParameter("the search space is empty: give a range for each hyperparameter, such as lr=0.0001..0.1")
     return {name: _range(name, values) for name, values in settings.items()}
 
 

@@ -1,7 +1,7 @@
-"""Look for the settings with which a function is best, one try after the other, or several at once.
+"""Hyperparameter search: optimise a black-box function, with sequential or parallel evaluations.
 
-A folder keeps every try in ``tries.csv``. The same search there goes on where it ended, also with a larger budget: the
-optimiser is asked again for what it has tried, and told what came out, so nothing runs twice.
+A folder keeps every evaluation in ``tries.csv``. The same search there resumes where it ended, also with a larger
+budget: the optimiser proposes its points again, and is given the stored values, so nothing runs twice.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ COLUMNS = ("value", "seconds", "error")  # of a try, beside its settings
 
 @dataclass(frozen=True)
 class Try:
-    """One try.
+    """One evaluation of the objective function.
 
     Attributes:
-        settings: What was tried.
-        value: What came out; NaN if it failed.
+        settings: The hyperparameters.
+        value: Value of the function; NaN if it failed.
         seconds: How long it took.
         error: Why it failed, or nothing.
     """
@@ -63,10 +63,10 @@ class Try:
 
 @dataclass(frozen=True)
 class SearchResult:
-    """What `search` returns. ``print`` it for the result in words.
+    """Result of `search`. ``print`` it for a summary.
 
     Attributes:
-        tries: Every try, in order.
+        tries: Every evaluation, in order.
         best: The one that won; None if all failed.
         again: Values of the winner with new seeds. Their mean is fair; the value with which it won is too good.
         goal: Whether the lowest or the highest value is best.
@@ -110,11 +110,11 @@ def goal_of(metric: str | None) -> Literal["min", "max"]:
         return "min"
     if metric in LARGER_IS_BETTER | {"auc", "f1", "score"}:
         return "max"
-    raise BadParameter("nobody says whether more or less is better: add --goal min or --goal max")
+    raise BadParameter("cannot tell whether to minimise or maximise: add --goal min or --goal max")
 
 
 def luck(n: int) -> float:
-    """By how many standard errors the best of n equal settings looks too good, on average."""
+    """Selection bias: by how many standard errors the best of n equal configurations looks too good, on average."""
     from scipy.integrate import quad
 
     return float(quad(lambda x: x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1), -9, 9)[0])
@@ -133,33 +133,45 @@ def search(
     out: str | Path | None = None,
     tell: Callable[[int, Try], None] = lambda number, attempt: None,
 ) -> SearchResult:
-    """Look for the settings with which a function is best.
-
-        search(train, {"lr": (1e-4, 0.1), "depth": (2, 8), "optimiser": ["adam", "sgd"]}, tries=60)
+    """Tune hyperparameters: minimise or maximise a black-box function within a budget of evaluations.
 
     Args:
-        function: Is called with the settings by name, and returns a number. If it takes ``seed``, each try has another.
-        settings: For each an interval ``(low, high)``, of whole numbers if both are, or a list of values. An interval
-            that covers a factor of 100 is searched by powers of ten.
-        tries: How often to call the function. One that raises an error counts as the worst.
-        goal: Whether the lowest or the highest value is best.
-        by: An agent that chooses points, such as "tpe", "cma" or "random_search".
-        at_once: How many tries run at the same time, in threads.
-        repeats: How often the winner is tried again with new seeds, if the function takes one.
+        function: The objective. It takes the hyperparameters by name, and returns a number. If it takes ``seed``, each
+            evaluation gets a different one.
+        settings: The search space: for each hyperparameter an interval ``(low, high)``, of integers if both are, or a
+            list of values. An interval that covers a factor of 100 is searched on a logarithmic scale.
+        tries: Number of evaluations. One that raises an error counts as the worst.
+        goal: "min" to minimise, "max" to maximise.
+        by: The optimiser: an agent that chooses points, such as "tpe", "cma" or "random_search".
+        at_once: Number of parallel evaluations, in threads.
+        repeats: How often the winner is evaluated again with new seeds, if the function takes one.
         seed: Seed of the search.
-        out: Folder for the tries; the same search there goes on.
-        tell: Is called with the number of each new try, from 1, and the try.
+        out: Folder for the evaluations; the same search resumes from there.
+        tell: Callback, called with the number of each new evaluation, from 1, and its `Try`.
+
+    Returns:
+        A `SearchResult`, with the winner in ``best`` and all evaluations in ``tries`` and ``table``.
 
     Raises:
-        BadParameter: A setting is neither an interval nor a list, or another argument is out of range.
+        BadParameter: A range is neither an interval nor a list, or another argument is out of range.
         RunFolderError: The folder holds another search.
+
+    Example:
+        >>> from bandits import search
+        >>> def loss(lr, depth):
+        ...     return (lr - 0.01) ** 2 + (depth - 4) ** 2
+        >>> result = search(loss, {"lr": (1e-4, 0.1), "depth": (2, 8)}, tries=40, by="random_search")
+        >>> result.best.settings["depth"]
+        4
     """
     if tries < 1 or at_once < 1:
-        raise BadParameter(f"expected at least one try at a time, got tries={tries} and at_once={at_once}")
+        raise BadParameter(f"tries and at_once must be at least 1, got tries={tries} and at_once={at_once}")
     if goal not in ("min", "max"):
         raise BadParameter(f"goal must be 'min' or 'max', got {goal!r}")
     if taken := [name for name in settings if name in COLUMNS]:
-        raise BadParameter(f"a setting cannot be called '{taken[0]}', as a column of the tries is: rename it")
+        raise BadParameter(
+            f"a hyperparameter cannot be called '{taken[0]}', which is a column of the results: rename it"
+        )
     seeded = "seed" not in settings and _takes_seed(function)
     player = _Player(agent(by) if isinstance(by, str) else by, ranges_of(settings), seed, at_once)
     declared = {"settings": {name: str(values) for name, values in player.ranges.items()}, "by": player.spec.label}
@@ -207,7 +219,9 @@ class _Player:
         problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(ranges), 1)))
         self._agent = spec.build(problem, Streams(seed, 1).for_agent())
         if at_once > 1 and Abilities.of(self._agent).needs_each_value:
-            raise BadParameter(f"{spec.label} needs each value before it chooses again: play tpe, or one try at a time")
+            raise BadParameter(
+                f"{spec.label} does not support parallel evaluations: use tpe, or one evaluation at a time"
+            )
         self._t, self._asked, self._worst = 0, list[tuple[int, Any]](), -math.inf
 
     def ask(self, n: int) -> list[dict[str, Any]]:
@@ -256,7 +270,10 @@ class _Log:
         """Those of the next tries that are there already."""
         pairs, self._rows = list(zip(points, self._rows, strict=False)), self._rows[len(points) :]
         if any(str(value) != row[name] for point, row in pairs for name, value in point.items()):
-            raise RunFolderError(f"{self._file} was written by an optimiser that now chooses otherwise: begin anew")
+            raise RunFolderError(
+                f"cannot resume from {self._file}: the optimiser proposes different points from those stored. Choose a "
+                "new folder"
+            )
         return [Try(dict(point), float(row["value"]), float(row["seconds"]), row["error"]) for point, row in pairs]
 
     def write(self, *cells: Any) -> None:

@@ -1,4 +1,4 @@
-"""A bandit spends a budget of replications on the trials that look best.
+"""Hyperparameter tuning as best-arm identification: a bandit allocates a budget of replications to trials.
 
 Its arms are the trials of a neural experiment. To play one is to run its next replication, and the reward is a metric.
 The result is an ordinary run folder, in which good trials have more replications than bad ones.
@@ -37,7 +37,7 @@ LOOKS = 10  # how often an agent without phases sees new results
 
 @dataclass(frozen=True)
 class Tuned:
-    """What `tune` returns.
+    """Result of `tune`.
 
     Attributes:
         run: The run, with everything that failed in it.
@@ -79,18 +79,20 @@ def tune(
         batch: As for `start`.
 
     Raises:
-        UsageError: There is nothing to choose, the budget is too small, or nobody says what is better.
+        UsageError: There is nothing to choose, the budget is too small, or the metric has no direction.
         NotLogged: The trials have no such metric, or it is never finite.
     """
     player = player or agent("sequential_halving")
     trials = experiment.cells()
     n, goal = len(trials), _Goal(metric, trials)
     if n < 2:
-        raise BadParameter("there is one trial, and nothing to choose: vary a parameter with --sweep NAME.PARAM=[V,V]")
+        raise BadParameter(
+            "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=[V,V]"
+        )
     policy = Policy(player, Problem(n_arms=n, noise_sd=np.ones(n)), horizon=budget, seed=experiment.seed)
     first, *phases = policy.phases or [2 * n]
     if budget < first:
-        raise BadParameter(f"a budget of {budget} replications is too small: {player.label} begins with {first}")
+        raise BadParameter(f"a budget of {budget} replications is too small: {player.label} needs at least {first}")
     choices, sizes, best = [policy.act(arm=i % n) for i in range(first)], iter(phases), None
     asked, known = [first // n] * n, [0] * n  # replications that the agent wants, and those that it has learnt from
     with IdleWorkers() as workers:
@@ -170,7 +172,7 @@ class _Goal:
         less = {name for declared in properties for name in declared["smaller_is_better"]}
         if metric not in more | less:
             raise BadParameter(
-                f"nobody says whether more or less {metric} is better: name it in larger_is_better or "
+                f"cannot tell whether to minimise or maximise {metric}: list it in larger_is_better or "
                 f"smaller_is_better of the trial's class.{did_you_mean(metric, more | less)}"
             )
         self._metric, self._sign, self._noise = metric, 1.0 if metric in more else -1.0, 0.0

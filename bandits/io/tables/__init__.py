@@ -1,1 +1,1 @@
-"""Tables that people bring: any file or data frame, read into clean columns, with remarks on what was assumed."""
+"""Input tables: read a file or data frame into clean columns, with notes on what was assumed."""

@@ -1,4 +1,4 @@
-"""Numbers as people and spreadsheets write them: 1.250,50 or 12 % or $980 or 1 250 or (37).
+"""Parsing of formatted numbers, such as 1.250,50 or 12 % or $980 or 1 250 or (37).
 
 A mark can stand before decimals or between thousands. Most cells show which. The cell 1,250 does not: it is a little
 more than one, or more than a thousand.
@@ -31,7 +31,7 @@ TYPED = str.maketrans({"\N{MINUS SIGN}": "-", "\N{RIGHT SINGLE QUOTATION MARK}":
 
 
 class Number(NamedTuple):
-    """What a cell holds.
+    """A parsed number.
 
     Attributes:
         sign: 1 or -1.

@@ -1,4 +1,4 @@
-"""Columns of a table, cleaned: plain types, words without spaces around them, and numbers in place of texts."""
+"""Column cleaning: convert to plain types, strip spaces, and parse text as numbers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A table that somebody brings, as a path or a data frame: read once, the same way everywhere.
+"""Reading of input tables, from a path or a data frame, in the same way for all commands.
 
 table = read_table("visits.csv")
 table.frame      # a pandas frame with clean names and values
@@ -73,7 +73,7 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
         _table("the table", Raw(pandas_frame(data)), decimal) if is_frame(data) else _read(str(data), digest, decimal)
     )
     if not len(table):
-        raise BadParameter(f"{table.name} has no rows below the names of its columns")
+        raise BadParameter(f"{table.name} has no rows below its header")
     return table
 
 
@@ -82,7 +82,7 @@ def _read(path: str, digest: str | None, decimal: str | None) -> Table:
     if digest is not None and digest_of(content) != digest:
         raise BadParameter(
             f"{path} has changed: its digest is {digest_of(content)}, expected {digest}; restore the file, or declare "
-            f"the environment anew"
+            "the environment again"
         )
     if not content[:1000].strip() and not content.strip():
         raise BadParameter(f"{path} is empty")

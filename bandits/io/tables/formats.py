@@ -1,4 +1,4 @@
-"""Files of every usual kind, known by their content: text, spreadsheets, JSON, Parquet and Feather, packed or not.
+"""File formats, detected by content: text, spreadsheets, JSON, Parquet and Feather, compressed or not.
 
 Logs of other programs for bandits are tables, too: see `logs`.
 """

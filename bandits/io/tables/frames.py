@@ -1,4 +1,4 @@
-"""Data frames from Python: pandas, polars, Arrow. One that an experiment is declared with is kept, to be read again."""
+"""Data frames of pandas, polars and Arrow as input, and a cache for those that an experiment is declared with."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where a table lies among the rows of a file: below a title and notes, above a line of totals.
+"""Header and footer detection: find the table in a file, below titles and notes and above totals.
 
 Rows are lists of cells, as a spreadsheet shows them.
 """
@@ -28,7 +28,7 @@ TOTALS = {
 
 @dataclass(frozen=True)
 class Head:
-    """What stands above the data.
+    """The header of a table.
 
     Attributes:
         names: Names of the columns; empty where a column has none.

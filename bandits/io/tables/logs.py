@@ -1,4 +1,4 @@
-"""Logs of clicks as other programs write them, as tables with the columns ``action``, ``reward`` and ``propensity``.
+"""Logged bandit feedback of other programs, as tables with the columns ``action``, ``reward`` and ``propensity``.
 
 - Vowpal Wabbit's text for contextual bandits [1], a line or several for each visitor, and its JSON (dsjson) [2]
 - Yahoo's front page logs R6A and R6B [3], in which every article of the pool was equally likely
@@ -68,7 +68,7 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
     lines = content.decode(errors="replace").split("\n")
     choices = Counter(visit.choice for visit in reader(lines))
     if not choices:
-        raise ValueError("no visitor in it was shown an arm with a known outcome")
+        raise ValueError("the log has no event with both an action and an outcome")
     usual, n_usual = choices.most_common(1)[0]
     frame, remarks = _frame([visit for visit in reader(lines) if visit.choice == usual], costs)
     if len(choices) > 1:

@@ -1,4 +1,4 @@
-"""Numbers that a user keeps in a file without names of columns, such as noise levels and means."""
+"""Numeric files without a header, such as a matrix of noise levels or a vector of means."""
 
 from __future__ import annotations
 
@@ -48,5 +48,8 @@ def _number(cell: Any, where: str) -> float | None:
         raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
     number = numbers[cell]
     if number.unclear:
-        raise ValueError(f"{where}: {cell!r} may be {value_of(number, ','):g} or {value_of(number, '.'):g}")
+        raise ValueError(
+            f"{where}: {cell!r} may be {value_of(number, ','):g} or {value_of(number, '.'):g}. Write it without a "
+            "thousands separator, or add a decimal digit"
+        )
     return value_of(number, ".")

@@ -1,4 +1,4 @@
-"""Whether a table fits into the memory: if not, it is refused at once, before the system kills the process."""
+"""Memory check: reject a table that would not fit, before the system kills the process."""
 
 from __future__ import annotations
 
@@ -18,6 +18,6 @@ def check_size(size: int) -> None:
     needed, available = MOST_TIMES * size, memory()
     if needed > available:
         raise ValueError(
-            f"reading it takes some {needed / 1e9:.1f} GB of memory, and there are {available / 1e9:.1f} GB: take a "
-            "part of its rows, or only the columns that you need"
+            f"reading it needs about {needed / 1e9:.1f} GB of memory, but {available / 1e9:.1f} GB are available: use "
+            "fewer rows, or only the columns that you need"
         )

@@ -1,4 +1,4 @@
-"""A clean table, and its columns as what they are needed for: numbers, features, times or choices."""
+"""A cleaned table, with its columns as numbers, features, times or categories."""
 
 from __future__ import annotations
 
@@ -129,8 +129,8 @@ class Table:
             vectors = np.empty(0)
         if vectors.ndim != 2 or not np.isfinite(vectors).all():
             raise BadParameter(
-                f"{self.name}: column '{name}' holds lists, expected as many finite numbers in every row: or leave it "
-                "out of the features"
+                f"{self.name}: column '{name}' holds lists, which must have the same length and only finite numbers. "
+                "Correct it, or leave it out of the features"
             )
         return vectors
 
@@ -141,7 +141,9 @@ class Table:
     def features(self, names: Sequence[str]) -> FloatArray:
         """Several columns as `vectors`, side by side and `standardised`."""
         if not names:
-            raise BadParameter(f"{self.name} has no column of numbers that describes a row, such as an embedding")
+            raise BadParameter(
+                f"{self.name} has no column of numbers to use as features: add one, such as an embedding"
+            )
         return standardised(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
 
     def times(self, name: str) -> Any:
@@ -160,7 +162,10 @@ class Table:
             raise BadParameter(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
         codes, different = column.factorize()
         if len(different) > MOST_CHOICES:
-            raise BadParameter(f"{where} holds {len(different)} different values: is it {expected}?")
+            raise BadParameter(
+                f"{where} holds {len(different)} different values, too many for {expected} (at most {MOST_CHOICES}): "
+                "check that it is the right column"
+            )
         values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
         number = {value: k for k, value in enumerate(values)}
         return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
@@ -204,8 +209,8 @@ def _what_is_wrong(column: Any, what: str) -> str:
     """Why a column of texts is not one of numbers."""
     if unclear := _unclear(column):
         return (
-            f"holds {unclear}: does the {'comma' if ',' in unclear else 'point'} stand before decimals, or between "
-            "thousands? Say --decimal , or --decimal . (in Python decimal=)"
+            f"holds {unclear}, whose {'comma' if ',' in unclear else 'point'} may be a decimal mark or a thousands "
+            "separator. Add --decimal , or --decimal . (in Python decimal=)"
         )
     cells = [cell for cell in column.unique() if not is_missing(cell)]
     words = [cell for cell in cells if isinstance(cell, str) and numbers_in([cell]) is None]

@@ -1,4 +1,4 @@
-"""Tables in text files, whatever separates their columns, and however their letters are encoded."""
+"""Delimited text files, with detection of the separator and the encoding."""
 
 from __future__ import annotations
 
@@ -45,7 +45,9 @@ def in_utf8(content: bytes) -> tuple[bytes, str | None]:
     usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
     guess = chardet.detect(content, encoding_era=usual)
     if (encoding := guess["encoding"]) is None:
-        raise ValueError(f"it is {guess['mime_type']}: give text, a spreadsheet, JSON, Parquet or Feather")
+        raise ValueError(
+            f"its format ({guess['mime_type']}) is not supported: give text, a spreadsheet, JSON, Parquet or Feather"
+        )
     return content.decode(encoding, errors="replace").encode(), encoding
 
 

@@ -1,4 +1,4 @@
-"""Times in a table, and what they tell of a visit: the hour, the weekday and the month."""
+"""Parsing of dates and times, and cyclic features for the hour, the weekday and the month."""
 
 from __future__ import annotations
 

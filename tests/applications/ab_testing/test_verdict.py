@@ -108,13 +108,13 @@ def test_visitors_that_were_not_split_as_planned_are_told_first(verdict_on):
     verdict = verdict_on(text)
     assert not verdict.split_as_planned
     assert verdict.split_p == pytest.approx(stats.chisquare([10480, 11020]).pvalue)
-    assert re.match("Visitors were not split 50 : 50.*10,480.*11,020.*p = 0.00023", str(verdict))
+    assert re.match("Sample ratio mismatch: planned 50 : 50.*10,480.*11,020.*p = 0.00023", str(verdict))
     assert verdict_on(text.replace("11020", "10620")).split_as_planned
 
 
 def test_a_split_that_people_plan_is_one_option_away(verdict_on):
     text = "variant,visitors,conversions\nA,9012,400\nB,988,50\n"
-    assert "If that was planned, add --split 90:10" in str(verdict_on(text))
+    assert "If the observed split was planned, add --split 90:10" in str(verdict_on(text))
     assert verdict_on(text, split=(90, 10)).split_as_planned
 
 
@@ -238,15 +238,15 @@ def test_variants_that_were_shown_one_after_the_other_cannot_be_compared(verdict
 @pytest.mark.parametrize(
     ("text", "question"),
     [
-        ("variant,visitors,clicks,signups\nA,10,5,2\nB,10,6,3\n", "which column is the test about: signups, clicks?"),
+        ("variant,visitors,clicks,signups\nA,10,5,2\nB,10,6,3\n", "metric of the test (candidates: signups, clicks)"),
         ("colour,size of text,visitors,orders\nred,big,9,1\nblue,small,9,2\n", "which column says which variant"),
-        ("group,day1,day7\n" + "A,1,0\nB,0,1\n" * 5, "which column says who converted: day1, day7?"),
-        ("variant,visitors,rate\nA,1000,0.4\nB,1000,0.5\n", "holds 0.5. Is that 50 %, or 0.5 %?"),
-        ("design,saw it,orders\nA,9,1\nB,9,2\n", "which column says how many visitors each variant had?"),
-        ("group,sessions,converted\n" + "A,3,1\nA,1,0\nB,2,0\n" * 10, "is each row one visitor, or does 'sessions'"),
+        ("group,day1,day7\n" + "A,1,0\nB,0,1\n" * 5, "who converted (candidates: day1, day7)"),
+        ("variant,visitors,rate\nA,1000,0.4\nB,1000,0.5\n", "holds 0.5, which may mean 50 % or 0.5 %"),
+        ("design,saw it,orders\nA,9,1\nB,9,2\n", "which column says how many visitors each variant had."),
+        ("group,sessions,converted\n" + "A,3,1\nA,1,0\nB,2,0\n" * 10, "each row is one visitor, or 'sessions'"),
     ],
 )
-def test_a_table_that_can_mean_two_things_is_one_question(verdict_on, text, question):
+def test_a_table_that_can_mean_two_things_is_refused(verdict_on, text, question):
     with pytest.raises(BadParameter) as raised:
         verdict_on(text)
     assert question in str(raised.value)
@@ -267,12 +267,12 @@ def test_a_table_that_can_mean_two_things_is_one_question(verdict_on, text, ques
         ),
         ("user,group,bought\n1,A,1\n1,B,0\n2,A,1\n2,B,0\n", {}, "every visitor saw several variants"),
         ("variant,visitors,conversions\n", {}, "has no rows"),
-        (TOTALS, {"split": "half"}, "a text such as 90:10, got 'half'"),
-        (TOTALS, {"columns": {"page": "variant"}}, "a table of results has no page"),
+        (TOTALS, {"split": "half"}, "visitors, such as 90:10, got 'half'"),
+        (TOTALS, {"columns": {"page": "variant"}}, "unknown column role 'page'"),
         (TOTALS, {"columns": {"variant": "page"}}, "has no column 'page'"),
         (TOTALS, {"split": [1]}, "a share above 0 for each of the 2 variants"),
-        (TOTALS, {"alpha": 95}, "alpha is the chance of a false alarm"),
-        (TOTALS, {"days": 0}, "1 day or more"),
+        (TOTALS, {"alpha": 95}, "alpha, the significance level, must be"),
+        (TOTALS, {"days": 0}, "days must be at least 1"),
     ],
 )
 def test_what_cannot_be_read_is_one_clear_line(verdict_on, text, more, complaint):

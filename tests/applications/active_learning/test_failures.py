@@ -101,7 +101,7 @@ def test_embeddings_can_be_lists_and_answers_right_or_not(letters):
     [
         ({}, r"\(label and guess\).*\(right\)"),
         ({"label": "truth", "guess": "gess"}, "has no column 'gess'"),
-        ({"label": "truth", "guess": "x"}, "no guess is right.*'truth' and 'x'"),
+        ({"label": "truth", "guess": "x"}, "no prediction in 'x' equals its label in 'truth'"),
         ({"label": "truth", "guess": "guess", "features": []}, "no column of numbers"),
         ({"label": "truth", "guess": "guess", "features": ["text"]}, "column 'text' is not made of numbers"),
         ({"right": "x"}, "'x' must hold 1 .* 0"),
@@ -120,4 +120,4 @@ def test_the_command_says_the_same(letters, bandits, tmp_path):
     assert "Check next: rows " in reply.out
     printed = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--json").json
     assert printed["errors"] == failures(letters, label="truth", guess="guess").errors
-    assert bandits("failures", "letters.csv").err.startswith("error: say which columns of letters.csv")
+    assert bandits("failures", "letters.csv").err.startswith("error: name the columns of letters.csv")

@@ -57,8 +57,8 @@ def test_leaving_out_each_label_is_what_its_error_says(alloys):
 @pytest.mark.parametrize(
     ("options", "fact"),
     [
-        ({"count": 3}, "count is 3.* 5 rows"),
-        ({"count": 20, "degree": 9}, "count is 20.* 83 rows"),
+        ({"count": 3}, "count is 3.* count of 5,"),
+        ({"count": 20, "degree": 9}, "count is 20.* count of 83,"),
         ({"label": "weight"}, "has no column 'weight'"),
         ({"features": ["name"]}, "column 'name' is not made of numbers"),
     ],

@@ -108,7 +108,7 @@ def test_a_column_with_places_is_pointed_out():
     ("change", "message"),
     [
         ({"position": "spot"}, "has no column 'spot'"),
-        ({"features": ["position"]}, "visitors are not told apart where a page has several places"),
+        ({"features": ["position"]}, "features are not supported for a log of slates"),
         ({"position": "all_alike"}, "column 'all_alike' names 1 places, and there are 2 arms"),
     ],
 )

@@ -55,11 +55,11 @@ def test_saved_and_loaded_it_chooses_and_learns_as_if_nothing_had_happened(entry
     """Also where rewards are late, and somebody asks for probabilities in between."""
     policies = policies_of(entry)
     if "episodic" in entry.origin:
-        with pytest.raises(UnsupportedProblem, match="no episodes"):
+        with pytest.raises(UnsupportedProblem, match="does not support episodes"):
             Policy(agent(entry.name), environment("river_swim"), horizon=60)
         return
     if entry.abilities.is_oracle or entry.abilities.plays_population or entry.abilities.chooses_points:
-        with pytest.raises(UnsupportedProblem, match=f"agent {entry.name}: (in )?a service") as refusal:
+        with pytest.raises(UnsupportedProblem, match=f"agent {entry.name}: (a policy|an oracle) ") as refusal:
             Policy(agent(entry.name), PAGES)
         assert "\n" not in str(refusal.value)
         return
@@ -146,7 +146,7 @@ def test_probabilities_that_an_agent_computes_are_those_with_which_it_chooses(na
 
 
 def test_the_page_names_the_agents_that_compute_their_probabilities():
-    page = (Path(__file__).parents[3] / "docs/going-live.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/serving.md").read_text()
     named = re.search(r"exact for agents that compute them \((.*?)\)", page, flags=re.DOTALL)[1]
     assert set(re.findall(r"`(\w+)`", named)) == {e.name for e in AGENTS if hasattr(e.target, "drawn_from")}
 
@@ -161,7 +161,7 @@ def test_rewards_come_in_any_order_and_once():
     for t in (3, 1):
         policy.update(t, 1.0)
     for t in (3, 9):
-        with pytest.raises(BadParameter, match=f"round {t} waits for no reward"):
+        with pytest.raises(BadParameter, match=f"round {t} is not pending"):
             policy.update(t, 1.0)
 
 
@@ -214,7 +214,7 @@ def test_the_oldest_rounds_are_forgotten_when_too_many_wait():
     for _ in range(3):
         policy.act()
     policy.update(2, 1.0)
-    with pytest.raises(BadParameter, match="round 1 waits for no reward"):
+    with pytest.raises(BadParameter, match="round 1 is not pending"):
         policy.update(1, 1.0)
 
 
@@ -237,47 +237,47 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
     ("ask", "message"),
     [
         (lambda: Policy(agent("exp3"), COINS), "eta=.* horizon="),
-        (lambda: Policy(agent("squarecb"), LINEAR), "pass gamma=, or say how many rounds you expect"),
-        (lambda: Policy(agent("ucb1"), Problem(n_arms=0)), "a problem has at least 1 arm, got n_arms=0"),
-        (lambda: Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(1.0, 0.0))), "from the lowest reward to the"),
+        (lambda: Policy(agent("squarecb"), LINEAR), "pass gamma=, or pass the expected number of rounds"),
+        (lambda: Policy(agent("ucb1"), Problem(n_arms=0)), "a problem needs at least 1 arm, got n_arms=0"),
+        (lambda: Policy(agent("ucb1"), Problem(n_arms=2, reward_range=(1.0, 0.0))), r"must be \(lowest, highest\)"),
         (lambda: Policy(agent("ucb1"), COINS).probabilities(draws=0), "draws must be at least 1, got 0"),
         (lambda: Policy(agent("linucb"), COINS), "needs a context"),
         (lambda: Policy(agent("ucb1"), COINS).act([1.0]), "the problem has no context"),
-        (lambda: Policy(agent("oful"), LINEAR).act([1.0]), r"a context has the shape \(3,\) here, got \(1,\)"),
-        (lambda: Policy(agent("oful"), LINEAR).act(), r"a context has the shape \(3,\) here, got none"),
+        (lambda: Policy(agent("oful"), LINEAR).act([1.0]), r"context must have the shape \(3,\), got \(1,\)"),
+        (lambda: Policy(agent("oful"), LINEAR).act(), r"context must have the shape \(3,\), got none"),
         (
             lambda: Policy(agent("oful"), LINEAR).act([1.0, 2.0, 1.7e9]),
-            "a context holds NaN or a number beyond",
+            "context holds NaN or a number beyond",
         ),
-        (lambda: taught(agent("ucb1"), (1, 1.0)).update("2", 1.0), "t is .* got '2'"),
+        (lambda: taught(agent("ucb1"), (1, 1.0)).update("2", 1.0), "t must be .* got '2'"),
         (lambda: Policy(agent("exp3"), COINS, horizon=0), "horizon .* 1, got 0"),
         (
             lambda: Policy(agent("ucb1"), Problem(n_arms=3, noise_sd=np.ones(2))),
-            r"noise_sd has the shape \(3,\) for 3 arms, got \(2,\)",
+            r"noise_sd must have the shape \(3,\) for 3 arms, got \(2,\)",
         ),
         (lambda: Policy(agent("ucb1"), COINS).act(arm=3), "arm .* 0 to 2, got 3"),
         (lambda: taught(agent("exp3"), (1, 1.0)), "exp3 learns only from arms that it chose"),
-        (lambda: taught(agent("ucb1"), (1, 2.0)), r"a reward is a number in \[0, 1\], .* got 2.0"),
-        (lambda: taught(agent("ucb1"), (1, float("nan"))), r"a reward is a number in \[0, 1\], .* got nan"),
-        (lambda: taught(agent("ucb1"), (1, "bought")), "a reward is a number .* got 'bought'"),
+        (lambda: taught(agent("ucb1"), (1, 2.0)), r"reward must be a number in \[0, 1\], got 2.0"),
+        (lambda: taught(agent("ucb1"), (1, float("nan"))), r"reward must be a number in \[0, 1\], got nan"),
+        (lambda: taught(agent("ucb1"), (1, "bought")), "reward must be a number .* got 'bought'"),
         (
             lambda: (p := Policy(agent("ucb1"), COINS)).update(p.act().t, 1.0, [1.0] * 3),
-            "observations belong to problems",
+            "observations must be given if the problem has side observations",
         ),
         (
             lambda: (p := Policy(agent("pooled_ucb"), SHOWN)).update(p.act(arm=0).t, 1.0, [1.0, None]),
-            "arm 0 shows arm 1.* got nan",
+            "arm 0 observes arm 1.* got nan",
         ),
         (
             lambda: (p := Policy(agent("pooled_ucb"), SHOWN)).update(p.act().t, 1.0, [1.0]),
-            r"one observation for each of 2 arms, got \(1,\)",
+            r"one entry for each of 2 arms, got shape \(1,\)",
         ),
-        (lambda: Policy("ucb1", COINS), r"the agent comes first, declared with agent\(...\), got 'ucb1'"),
-        (lambda: Policy(PAGES, agent("ucb1")), r"the agent comes first"),
-        (lambda: Policy(agent("ucb1"), agent("ucb1")), r"the problem is a Problem, .* got ucb1"),
+        (lambda: Policy("ucb1", COINS), r"the first argument must be an agent, declared with agent\(...\), got 'ucb1'"),
+        (lambda: Policy(PAGES, agent("ucb1")), r"the first argument must be an agent"),
+        (lambda: Policy(agent("ucb1"), agent("ucb1")), r"the problem must be a Problem .* got ucb1"),
         (lambda: Policy(agent("ucb1"), COINS, seed="x"), "seed must be a whole number .* got 'x'"),
         (lambda: Policy(agent("ucb1"), COINS, most_waiting=0), "most_waiting must be .* at least 1, got 0"),
-        (lambda: Policy(agent("oful"), LINEAR).act(["a"] * 3), "a context is an array of numbers, got"),
+        (lambda: Policy(agent("oful"), LINEAR).act(["a"] * 3), "context must be an array of numbers, got"),
         (lambda: Policy(agent("ucb1"), PAGES).play(PAGES, -1), "rounds must be .* at least 0, got -1"),
         (
             lambda: Policy(agent("ucb1"), PAGES).play(PAGES.with_parameters(means=[1.0, 1.0]), 9),
@@ -287,18 +287,18 @@ LINEAR = Problem(n_arms=2, reward_range=(0.0, 1.0), context=Context(n_features=3
             lambda: Policy(agent("pooled_ucb"), SHOWN).play(
                 environment("gaussian_side_observations", means=[0.5, 0.1], graph="standard"), 9
             ),
-            "other arms are shown than the policy knows",
+            "a different feedback graph from the policy's",
         ),
         (lambda: Policy(agent("ucb1"), 3), "the problem must be a Problem or declared with environment"),
-        (lambda: Policy(agent("ucb1"), PAGES).play(PAGES.with_parameters(delay=3), 9), "are late, and here"),
+        (lambda: Policy(agent("ucb1"), PAGES).play(PAGES.with_parameters(delay=3), 9), "has delayed feedback"),
         (
             lambda: Policy(agent("linucb_disjoint"), LOG).play(LOG, 9),
             r"one arm .* act\(context, arm=...\)",
         ),
-        (lambda: Policy(agent("ucb1"), Problem(n_arms=2, absent=lambda t: None)), "leave absent out of the problem"),
+        (lambda: Policy(agent("ucb1"), Problem(n_arms=2, absent=lambda t: None)), "Leave absent out of the problem"),
         (
             lambda: Policy(agent("ucb1"), environment("replaced_arms")).play(environment("replaced_arms"), 9),
-            "replaces arms, and the arms of a policy stay",
+            r"replaces arms \(mortal arms\), which a policy does not support",
         ),
     ],
 )

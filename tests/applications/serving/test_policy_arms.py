@@ -37,7 +37,7 @@ def test_a_list_has_none_of_the_arms_that_are_away():
     ("name", "absent", "error", "message"),
     [
         ("ucb1", [3], BadParameter, r"absent .* 0 to 2.* got \[3\]"),
-        ("ucb1", [0, 1, 2], BadParameter, "and not all"),
+        ("ucb1", [0, 1, 2], BadParameter, "but not all"),
         ("exp3_ix", [0], UnsupportedProblem, "cannot leave out arms"),
     ],
 )
@@ -86,9 +86,13 @@ def test_a_reward_that_was_late_is_learnt_after_an_arm_has_come(knowledge_of):
 @pytest.mark.parametrize(
     ("problem", "n_arms", "message"),
     [
-        (SHOP, 3, "larger number, got 3"),
-        (Problem(n_arms=2, noise_sd=np.array([1.0, 2.0])), 3, "the noise of the arms differs"),
-        (Problem(n_arms=2, reward_range=(0.0, 1.0), arm_values=np.array([1.0, 2.0])), 3, "says arm_values of its arms"),
+        (SHOP, 3, "above the current 3 arms, got 3"),
+        (Problem(n_arms=2, noise_sd=np.array([1.0, 2.0])), 3, "noise_sd differs between arms"),
+        (
+            Problem(n_arms=2, reward_range=(0.0, 1.0), arm_values=np.array([1.0, 2.0])),
+            3,
+            "a problem that has arm_values",
+        ),
     ],
 )
 def test_what_is_not_known_of_a_new_arm_is_said(problem, n_arms, message):

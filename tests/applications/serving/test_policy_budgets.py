@@ -59,16 +59,19 @@ def test_who_skips_needs_no_costs():
 @pytest.mark.parametrize(
     ("call", "message"),
     [
-        (lambda p: p.update(p.act(arm=0).t, 1.0), r"of each of 1 budgets, at most 1: costs=\[0.5\], got None"),
+        (
+            lambda p: p.update(p.act(arm=0).t, 1.0),
+            r"in \[0, 1\] for each of 1 budgets, such as costs=\[0.5\], got None",
+        ),
         (lambda p: p.update(p.act(arm=0).t, 1.0, costs=2), r"costs=\[0.5\], got 2"),
         (lambda p: p.update(p.act(arm=0).t, 1.0, costs=[0.5, 0.5]), r"got \[0.5, 0.5\]"),
         (
             lambda p: p.with_budget([0], 100),
             r"at least 1.* got \[0\]",
         ),
-        (lambda p: p.with_budget([5, 5], 100), r"the problem has 1 budgets, got \[5, 5\]"),
+        (lambda p: p.with_budget([5, 5], 100), r"the problem's 1 budgets, got \[5, 5\]"),
         (lambda p: p.with_budget([5], 0), "horizon .* 1, got 0"),
-        (lambda p: p.with_arms(4), "the problem says budgets of its arms"),
+        (lambda p: p.with_arms(4), "cannot add arms to a problem that has budgets"),
     ],
 )
 def test_what_costs_and_budgets_cannot_be_is_said(call, message):
@@ -83,5 +86,5 @@ def test_costs_without_a_budget_are_refused():
 
 
 def test_who_learns_only_from_its_own_choices_cannot_run_out_of_money():
-    with pytest.raises(UnsupportedProblem, match="a spent budget chooses for it: play thompson_lp"):
+    with pytest.raises(UnsupportedProblem, match=r"when a budget is spent\. Use thompson_lp"):
         Policy(agent("exp3_ix"), ADS, horizon=100)

@@ -132,13 +132,13 @@ def test_a_file_that_is_damaged_changed_or_foreign_gets_one_line(tmp_path):
     np.savez(tmp_path / "pickled.npz", a=np.array([Lucky], dtype=object))
     middle = len(whole) // 2
     files = {
-        "": "no saved policy",
-        "some text": "no saved policy",
-        whole[:middle]: "no saved policy, or only a part",
-        whole[:-1]: "no saved policy, or only a part",
+        "": "not a saved policy",
+        "some text": "not a saved policy",
+        whole[:middle]: "not a saved policy, or is truncated",
+        whole[:-1]: "not a saved policy, or is truncated",
         (tmp_path / "changed.npz").read_bytes(): "damaged or changed",
         (tmp_path / "foreign.npz").read_bytes(): "holds arrays, but no policy",
-        (tmp_path / "pickled.npz").read_bytes(): "no saved policy",
+        (tmp_path / "pickled.npz").read_bytes(): "not a saved policy",
     }
     for content, message in files.items():
         path.write_bytes(content if isinstance(content, bytes) else content.encode())

@@ -52,10 +52,10 @@ def test_a_closed_road_is_on_no_way(name):
 @pytest.mark.parametrize(
     ("known", "message"),
     [
-        ({"n_places": 5}, "n_places .* 3 .* got 5"),
+        ({"n_places": 5}, "n_places, .* n_arms=3, got 5"),
         ({"n_places": 2, "lists": [[0, 0]]}, r"lists\[0\] must name different arms from 0 to 2, got \[0, 0\]"),
-        ({"n_places": 1, "lists": [[0, 1], [2]]}, "lists name up to 2 arms: say n_places=2, got 1"),
-        ({"n_places": 2, "looks": [1.0]}, r"looks has the shape \(2,\)"),
+        ({"n_places": 1, "lists": [[0, 1], [2]]}, "lists has slates of up to 2 arms: set n_places=2, got 1"),
+        ({"n_places": 2, "looks": [1.0]}, r"looks must have the shape \(2,\)"),
         ({"n_places": 2, "prices": [1.0]}, "prices .* 3 arms, got 1"),
     ],
 )
@@ -68,8 +68,8 @@ def test_what_lists_of_a_problem_cannot_be_is_said(known, message):
     ("call", "message"),
     [
         (lambda p: p.act(arm=[0, 0]), r"2 different arms .* got \[0, 0\]"),
-        (lambda p: p.update(p.act().t, 1.0), r"2 places .*observations="),
-        (lambda p: p.update(p.act().t, observations=[1]), "one observation for each of 2 places"),
+        (lambda p: p.update(p.act().t, 1.0), r"2 positions .*observations="),
+        (lambda p: p.update(p.act().t, observations=[1]), "one entry for each of 2 positions"),
         (lambda p: p.update(p.act().t, observations=[2, 0]), r"in \[0, 1\] or None"),
     ],
 )

@@ -1,4 +1,4 @@
-"""A service that only uses policies needs numpy, scipy and numba: see docs/going-live.md."""
+"""A service that only uses policies needs numpy, scipy and numba: see docs/serving.md."""
 
 from __future__ import annotations
 

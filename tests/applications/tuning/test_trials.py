@@ -85,7 +85,7 @@ def test_an_agent_that_gives_no_answer_finds_the_best_mean(tmp_path):
     tuned = tune(STUDY, "energy_distance", 8, agent("thompson_gaussian"), tmp_path / "tuned", HERE)
     assert tuned.spent == [2, 2, 2, 2]
     assert tuned.best == STUDY.cells()[1]
-    with pytest.raises(BadParameter, match="7 replications is too small: thompson_gaussian begins with 8"):
+    with pytest.raises(BadParameter, match="7 replications is too small: thompson_gaussian needs at least 8"):
         tune(STUDY, "energy_distance", 7, agent("thompson_gaussian"), settings=HERE)
 
 
@@ -150,9 +150,9 @@ def test_no_trial_is_the_best_if_all_diverge(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     ("trials", "metric", "budget", "said"),
     [
-        (STUDY.trials[:1], "energy_distance", 40, "there is one trial, and nothing to choose"),
+        (STUDY.trials[:1], "energy_distance", 40, "there is only one trial to choose from"),
         (STUDY.trials, "energy_distance", 7, "needs at least 8 samples for 4 arms, got 7"),
-        (STUDY.trials, "energy", 40, "nobody says whether more or less energy is better.* mean 'energy_distance'"),
+        (STUDY.trials, "energy", 40, "whether to minimise or maximise energy: .* mean 'energy_distance'"),
     ],
 )
 def test_what_cannot_be_tuned_is_refused_before_anything_runs(trials, metric, budget, said, tmp_path):

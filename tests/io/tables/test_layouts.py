@@ -54,10 +54,10 @@ def test_a_table_is_the_same_however_it_was_saved(tmp_path, content, remarks):
     assert list(table.remarks) == remarks
 
 
-def test_a_comma_beside_semicolons_is_a_question(tmp_path):
+def test_a_comma_beside_semicolons_is_ambiguous(tmp_path):
     """Read as 1.25, a bundle that brings 250 a visitor would lose against a single that brings 196."""
     content = "offer;spent\nbundle;1,250\nsingle;980\n"
-    with pytest.raises(ValueError, match=r"holds 1,250: .* --decimal"):
+    with pytest.raises(ValueError, match=r"holds 1,250, .* --decimal"):
         table_of(tmp_path, content).numbers("spent")
     assert table_of(tmp_path, content, decimal=".").numbers("spent").tolist() == [1250, 980]
     assert table_of(tmp_path, content, decimal=",").numbers("spent").tolist() == [1.25, 980]
@@ -103,5 +103,5 @@ def test_old_encodings_are_recognised_and_told(tmp_path, encoding):
 def test_what_counts_something_has_no_decimals(tmp_path):
     table = table_of(tmp_path, "variant;visitors\nA;10.000\nB;10.040\n")
     assert table.numbers("visitors", whole=True).tolist() == [10_000, 10_040]
-    with pytest.raises(ValueError, match=r"holds 10\.000: .* --decimal"):
+    with pytest.raises(ValueError, match=r"holds 10\.000, .* --decimal"):
         table.numbers("visitors")

@@ -33,7 +33,7 @@ def test_points_and_commas_mean_what_the_column_shows(tmp_path, written, meant):
 def test_what_may_be_thousands_or_decimals_is_refused(tmp_path):
     path = tmp_path / "table.csv"
     path.write_text("arm;x\nA;1.502\nB;2.301\n")
-    with pytest.raises(ValueError, match=r"'x' holds 1\.502: .* --decimal"):
+    with pytest.raises(ValueError, match=r"'x' holds 1\.502, .* --decimal"):
         read_table(str(path)).numbers("x")
 
 
