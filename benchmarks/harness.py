@@ -90,12 +90,12 @@ def measure(
 
 def _measured(play: Play, horizon: int) -> dict[str, Any]:
     """Play ever more replications until that takes long enough to tell the speed."""
-    play(2, 100, 0, 1)
+    play(2, horizon, 0, 1)  # compiles what needs compiling
     replications = 4
     while True:
         begun = _cpu_seconds()
         regrets = np.asarray(play(replications, horizon, 1, 1), dtype=float)
-        seconds = max(_cpu_seconds() - begun, 1e-3)
+        replications, seconds = len(regrets), max(_cpu_seconds() - begun, 1e-3)  # a package may fill its last batch
         if seconds > 0.5 * SECONDS or replications >= 10_000:
             break
         replications = min(10_000, int(replications * min(100.0, 1.2 * SECONDS / seconds)) + 1)

@@ -1,4 +1,4 @@
-"""Play the same three problems on this package and on its peers, and write docs/peers.md's table and figure.
+"""Play the same three problems on this package and on its peers, and write the tables of docs/performance.md.
 
     python benchmarks/run.py               # all of benchmarks/peers/
     python benchmarks/run.py river coba    # some of them, beside what was measured before
@@ -23,7 +23,7 @@ from typing import Any
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent
-RESULTS, PAGE = HERE / "results.json", ROOT / "docs" / "peers.md"
+RESULTS, PAGE = HERE / "results.json", ROOT / "docs" / "performance.md"
 ALGORITHMS = ("UCB1", "Thompson sampling", "LinUCB")
 
 Facts = dict[str, Any]
@@ -96,7 +96,7 @@ def seconds_of(command: list[Any], **environment: str) -> float:
 
 
 def page(results: Facts) -> str:
-    """docs/peers.md with new tables."""
+    """docs/performance.md with new tables."""
     working = {name: facts for name, facts in results["packages"].items() if "failed" not in facts}
     ours = working["bandits"]
     speeds = [["package", *ALGORITHMS, "first result, CPU s"]]
@@ -127,7 +127,7 @@ def speed(facts: Facts, ours: Facts, algorithm: str) -> str:
         return "-"
     rate = facts["measured"][algorithm]["steps_per_s"]
     ratio = ours["measured"][algorithm]["steps_per_s"] / rate
-    return short(rate) if facts is ours else f"{short(rate)} (1/{float(f'{ratio:.2g}'):,.0f})"
+    return short(rate) if facts is ours else f"{short(rate)} (1/{float(f'{ratio:.2g}'):,g})"
 
 
 def short(rate: float) -> str:

@@ -181,9 +181,9 @@ def code_path(module: str) -> str:
 
 
 def module_text(module: str, *, results: bool = True) -> Iterator[str]:
-    """What a file says of itself, with or without what came out of it."""
+    """What a file says of itself, with or without its results."""
     text = importlib.import_module(module).__doc__ or ""
-    yield from described(text if results else text.partition("\n\nWhat came out")[0])
+    yield from described(text if results else text.partition("\n\nResults:")[0])
 
 
 def registered(entry: Entry) -> Iterator[str]:

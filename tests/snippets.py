@@ -35,7 +35,8 @@ from bandits.cli import main
 from bandits.io.plugins import files as plugins
 
 ROOT = Path(__file__).parents[1]
-DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md")), ROOT / "docs/reference/input-formats.md"]
+DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+DOCUMENTS += [ROOT / "docs/reference/input-formats.md", ROOT / "docs/reference/log-schema.md"]
 LANGUAGES = {"python", "sh", "text", "csv", "yaml"}
 
 

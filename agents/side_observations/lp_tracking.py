@@ -63,7 +63,7 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
 
 @register_agent("lp_tracking", source="this project (derived); guarantee of Atsidakou et al. (2022)")
 class LPTracking(TrackingPolicy):
-    """LP tracking: asymptotically optimal with side observations; tracks the lower-bound linear program.
+    """LP tracking: follows the lower-bound linear program; asymptotically optimal with c >= 3.
 
     Args:
         c: Weight of ``log(log(t))`` in the exploration level f(t); 0 in practice, 3 in proofs.

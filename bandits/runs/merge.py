@@ -24,7 +24,7 @@ from ..simulation.specs import key_of
 
 __all__ = ["Merged", "merge"]
 
-_MAY_DIFFER = {"agents", "environments", "replications", "seed"}
+_MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary"}
 _BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
 
 

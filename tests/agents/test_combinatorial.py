@@ -167,9 +167,9 @@ def test_more_lists_than_escb_can_go_through_are_refused():
 @pytest.mark.parametrize(
     ("name", "env", "message"),
     [
-        ("exp3", TOP_TWO, "plays one arm.*play cucb"),
-        ("delayed_ucb", TOP_TWO, "reward of every play.*play cucb"),
-        ("ucb1", MATCHES, "only some lists.*play cucb"),
+        ("exp3", TOP_TWO, "cannot fill a slate.*use cucb"),
+        ("delayed_ucb", TOP_TWO, "reward for every pull.*use cucb"),
+        ("ucb1", MATCHES, "only certain slates.*use cucb"),
         ("mnl_ucb", TOP_TWO, "needs item prices.*use cucb"),
         ("cucb", environment("bernoulli", means=[0.5, 0.4]), "with slates.*use ucb1"),
     ],
@@ -181,7 +181,7 @@ def test_who_cannot_play_lists_says_why(name, env, message):
 
 @pytest.mark.parametrize(
     ("listed", "message"),
-    [([0, 0, 0], "names an arm twice"), ([0, 1, 2], r"the list \[0, 1, 2\] is not among those allowed")],
+    [([0, 0, 0], "contains an arm twice"), ([0, 1, 2], r"the slate \[0, 1, 2\] is not among those allowed")],
 )
 def test_a_wrong_list_is_an_error(listed, message):
     @register_agent("wrong_list")

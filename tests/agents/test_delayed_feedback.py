@@ -139,7 +139,7 @@ def test_it_plays_on_with_rewards_that_are_late_or_missing(entry):
     """The same arms in any batch."""
     problem = cells_of(entry.name)[0].build_environment(Streams(SEED, 2)).problem
     if any(reason is not None for reason in (problem.n_learners, problem.episode, problem.budgets)):
-        with pytest.raises(BadParameter, match="cannot be late"):
+        with pytest.raises(BadParameter, match="cannot be delayed"):
             build(cells_of(entry.name, missing=0.2)[0], 2)
         return
     for cell in cells_of(entry.name, delay="exponential:5", missing=0.2, batch_every=2):

@@ -147,7 +147,7 @@ def test_drift_has_the_length_that_is_asked_for():
         ({"starts": []}, "starts must be increasing rounds"),
         ({"drift": -0.1}, "drift must be at least 0"),
         ({"parameters": [[1, 0]], "starts": [1, 5]}, "parameters must be 2 lists, one for each of starts, got 1"),
-        ({"parameters": [[1, 0]], "drift": 0.1}, "leave out parameters"),
+        ({"parameters": [[1, 0]], "drift": 0.1}, "Remove parameters"),
         ({"parameters": [[1, 0, 0]]}, "parameter must be 2 numbers"),
     ],
 )

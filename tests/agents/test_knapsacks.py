@@ -94,7 +94,7 @@ def test_the_prices_of_primal_dual_by_hand():
         ({"budget": 9, "means": [0.5], "prices": [0]}, "prices must be 1 positive numbers"),
         ({"budget": [9, 9], "means": [0.5]}, "budget has 2 entries"),
         ({"budget": [9, 9], **THREE}, "2 entries.* 1 resource"),
-        ({"budget": 9, **THREE, "delay": 5}, "cannot be late"),
+        ({"budget": 9, **THREE, "delay": 5}, "cannot be delayed"),
     ],
 )
 def test_a_wrong_budget_gets_one_line(parameters, message):

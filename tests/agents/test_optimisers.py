@@ -122,10 +122,10 @@ def test_what_goes_wrong_in_an_optimiser_is_said():
 def test_who_cannot_play_is_left_out_with_the_reason(monkeypatch):
     monkeypatch.setitem(__import__("sys").modules, "cma", None)
     for env, player, why in (
-        (VALLEY, "ucb1", "plays arms, and here are points"),
+        (VALLEY, "ucb1", "needs discrete arms, but the environment has a continuous search space"),
         (VALLEY, "cma", r"needs cma, which is not installed: pip install .*optimisers"),
         (VALLEY.late(delay=2), "nelder_mead", "needs the value of each point"),
-        (environment("bernoulli", means=[0.1, 0.2]), "random_search", "looks for a point, and here are arms"),
+        (environment("bernoulli", means=[0.1, 0.2]), "random_search", "needs a continuous search space"),
     ):
         with pytest.raises(UnsupportedProblem, match=why):
             simulate(env, agent(player), horizon=5)

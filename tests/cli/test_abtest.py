@@ -54,11 +54,11 @@ def test_how_long_a_test_takes_is_said_whichever_page_is_better(bandits):
         (("--rates", "3,4"), "3 is not between 0 % and 100 %; write 3% or 0.03"),
         (("--rates", "a%,4%"), "--rates: 'a%' is not a number; write 3% or 0.03"),
         (("--rates", "3%"), "at least 2 conversion rates"),
-        (("--rates", "3%,4%", "--delay-days", -1), "late by 0 days or more"),
+        (("--rates", "3%,4%", "--delay-days", -1), "must be 0 days or more, got -1"),
         (("--rates", "60%,70%", "--weekend", 9), "over 100 %"),
-        (("--rates", "3%,4%", "--weekend", 60), "for 60 %, write 0.6"),
+        (("--rates", "3%,4%", "--weekend", 60), "For 60 %, write 0.6"),
         (("--rates", "3%,4%", "--daily-visitors", 10**15), "at most 10 million visitors a day"),
-        (("--rates", "3%,4%", "--alpha", "95%"), "at most 50 %; got 95 %"),
+        (("--rates", "3%,4%", "--alpha", "95%"), "at most 50 %, got 95 %"),
     ],
 )
 def test_bad_input_is_one_line(bandits, options, complaint):

@@ -314,7 +314,7 @@ def test_a_changed_plug_in_cannot_continue_a_half_finished_cell(bandits, plugin)
     path.write_text(text.replace("return np.zeros(self.size, dtype", "return np.ones(self.size, dtype"))
     answer = bandits("resume", "r", "--replications", 9, "--quiet")
     assert answer.code == 2
-    assert "no longer plays" in answer.err
+    assert "does not reproduce" in answer.err
 
 
 def test_pairs_that_cannot_play_are_left_out_and_said(bandits):

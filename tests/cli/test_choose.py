@@ -74,4 +74,4 @@ def test_what_fails_is_said_in_the_form_asked_for(bandits, plugin):
 def test_an_agent_that_stops_is_refused(bandits):
     reply = bandits("choose", "--arms", 3, "--rates", "1%,5%", *SMALL, "--agents", "thompson_beta,lucb")
     assert reply.code == 2
-    assert "lucb stops" in reply.err
+    assert "lucb is for best-arm identification" in reply.err

@@ -14,7 +14,7 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
     columns = ("--action", "article", "--reward", "click")
     refused = bandits("clicks", tmp_path / "clicks.csv", *columns, *SMALL)
     assert refused.code == 2
-    assert refused.err.startswith(f"error: {tmp_path / 'clicks.csv'}: which column holds the propensities")
+    assert refused.err.startswith(f"error: {tmp_path / 'clicks.csv'}: no column of propensities was found")
     (tmp_path / "none.csv").write_text("article,click\n" + rows.replace("1", "0"))
     refused = bandits("clicks", tmp_path / "none.csv", *columns, "--propensity", "equal", *SMALL)
     assert "'click' is 0 in every row" in refused.err

@@ -22,13 +22,16 @@ every_document = pytest.mark.parametrize(
 
 SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "README.md": {"bandits run quickstart": "bandits run quickstart --smoke"},
-    snippets.ROOT / "docs/choosing.md": {
-        "bandits choose": "bandits choose --workers 1"
-    },  # as every page, beside others
-    snippets.ROOT / "docs/gallery.md": {
+    snippets.ROOT / "docs/stochastic.md": {
+        "bandits choose": "bandits choose --workers 1",  # as every page, beside others
         "bandits run quickstart": "bandits run quickstart --smoke",
         "--horizon 10000 --replications 200": "--horizon 300 --replications 4",
-        "bandits run side_observations_quick": "bandits run side_observations_quick --smoke",
+    },
+    snippets.ROOT / "docs/side-observations.md": {
+        "bandits run side_observations_quick": "bandits run side_observations_quick --smoke"
+    },
+    snippets.ROOT / "docs/multi-agent.md": {"--horizon 64000": "--smoke"},
+    snippets.ROOT / "docs/diffusion.md": {
         # whose networks nobody has to train
         "bandits run psld": "bandits run inverse_problems --smoke --only restore_mixture --replications 2 "
         "--set '*.steps=2' --set '*.chains=2' --set '*.operator=box'",

@@ -1,4 +1,4 @@
-"""The README is short, commands explain themselves, and the gallery has its figures."""
+"""The README is short, commands explain themselves, and the pages have their parts and figures."""
 
 from __future__ import annotations
 
@@ -8,10 +8,13 @@ from pathlib import Path
 import pytest
 
 from bandits.cli import COMMANDS
+from bandits.registry import find
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text()
-GALLERY = (ROOT / "docs/gallery.md").read_text()
+PAGES = {page.stem: page.read_text() for page in (ROOT / "docs").glob("*.md")}
+CORE = ["side-observations", "multi-agent", "contextual"]
+SETTINGS = [*CORE, "stochastic", "non-stationary", "delayed-feedback", "best-arm", "combinatorial", "episodic-rl"]
 
 
 def test_the_readme_opens_with_its_two_commands():
@@ -30,12 +33,31 @@ def test_every_command_explains_itself_with_an_example(bandits, command):
     assert f"Example: bandits {command}" in " ".join(answer.out.split())
 
 
-def test_the_gallery_has_small_figures_each_with_its_commands():
-    figures = re.findall(r"^!\[[^]]+\]\((\S+)\)$", GALLERY, flags=re.M)
-    commands = re.findall(r"```\w+\n(.*?)```", GALLERY, flags=re.S)
-    assert figures
-    for figure, command in zip(figures, commands, strict=True):
-        assert f"docs/{figure}" in command.splitlines()[-1]
+def test_the_table_of_the_readme_begins_with_the_core_and_names_agents_that_exist():
+    rows = [line for line in README.splitlines() if line.startswith("| ")][1:]
+    assert [re.search(r"docs/([\w-]+)", row)[1] for row in rows[:5]] == [*CORE, "distributed", "neural"]
+    assert [name for name in re.findall(r"`(\w+)`", "".join(rows)) if find("agent", name) is None] == []
+
+
+@pytest.mark.parametrize("page", SETTINGS)
+def test_a_page_on_a_setting_has_the_usual_parts(page):
+    parts = ["Definition", "Environments", "Agents", "Example", *["Custom agent"] * (page in CORE), "Results", "Limits"]
+    assert re.findall(r"^## (.*)$", PAGES[page], flags=re.M) == parts
+
+
+def test_no_heading_is_a_question():
+    assert (
+        re.findall(r"^#+ .*\?$", "".join(re.sub(r"```.*?```", "", text, flags=re.S) for text in PAGES.values()), re.M)
+        == []
+    )
+
+
+@pytest.mark.parametrize("page", ["stochastic", "side-observations", "multi-agent", "diffusion"])
+def test_figures_are_small_and_stand_below_their_commands(page):
+    shown = re.findall(r"^(.*)\n.*\n\n!\[[^]]+\]\((\S+)\)$", PAGES[page], flags=re.M)
+    assert shown
+    for command, figure in shown:
+        assert f"docs/{figure}" in command
         assert 1000 < (ROOT / "docs" / figure).stat().st_size < 200_000
 
 

@@ -337,9 +337,9 @@ def test_groups_larger_than_learners_know_are_declined():
 
 
 def test_agents_for_one_learner_and_populations_decline_each_other():
-    with pytest.raises(UnsupportedProblem, match="plays one learner, and here are 24"):
+    with pytest.raises(UnsupportedProblem, match="controls one learner, but the environment has 24"):
         simulate(ENVIRONMENTS["24 on 4"][1], agent("ucb1"), horizon=5)
-    with pytest.raises(UnsupportedProblem, match="plays a population"):
+    with pytest.raises(UnsupportedProblem, match="needs a multi-agent environment"):
         simulate(environment("bernoulli", means=[0.5, 0.4]), UNAWARE, horizon=5)
 
 

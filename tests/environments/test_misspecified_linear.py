@@ -226,7 +226,7 @@ def facts(**changes):
     [
         ({"features": None}, "the same in every round and replication"),
         ({"features": np.zeros((3, 3, 2))}, "the same in every round and replication"),
-        ({"features": 2 * np.eye(3)[:, :, None]}, "length at most 1, got one of 2"),
+        ({"features": 2 * np.eye(3)[:, :, None]}, "norm at most 1, got a norm of 2"),
         ({"noise_sd": None}, "known noise level"),
     ],
 )

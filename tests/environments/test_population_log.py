@@ -151,5 +151,5 @@ def test_figures_of_populations_need_one():
     log = simulate(environment("bernoulli", means=[0.5, 0.4]), agent("ucb1"), horizon=9, replications=2)
     assert kinds_for(log) == ["regret", "ratio", "distribution", "allocation"]
     for draw in (draw_messages, draw_spreading):
-        with pytest.raises(NotLogged, match="where one learner plays alone"):
+        with pytest.raises(NotLogged, match="needs a multi-agent environment"):
             draw(log)

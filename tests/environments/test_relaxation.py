@@ -147,7 +147,7 @@ def test_bad_parameters_are_refused_in_one_line(parameters, message):
     ("omega", "error", "message"),
     [
         (2.5, BadParameter, "omega must lie in \\[0, 2\\), got 2.5"),
-        (1.01, UnsupportedProblem, "omega = 1.01 is none of the 20 values; the nearest is 1"),
+        (1.01, UnsupportedProblem, "omega must be one of the 20 arm values, got 1.01: the nearest is 1"),
     ],
 )
 def test_a_fixed_omega_must_be_one_of_the_arms(omega, error, message):

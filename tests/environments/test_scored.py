@@ -129,7 +129,7 @@ def test_a_table_says_what_was_assumed_or_asks(tmp_path, monkeypatch):
     assert re.search(r"1,250 as 1250.* Small.* 1,075", built.note)
     assert built.problem.reward_range == (900, 1250)
     (tmp_path / "sales.csv").write_text("age;small;large\n30;1,250;980\n40;900;980\n")
-    with pytest.raises(BadParameter, match=r"holds 1,250: .* --decimal"):
+    with pytest.raises(BadParameter, match=r"holds 1,250, .* --decimal"):
         environment("scored", data="sales.csv", **parameters).build(Streams(1, 2))
     built = environment("scored", data="sales.csv", decimal=".", **parameters).build(Streams(1, 2))
     assert built.problem.reward_range == (900, 1250)

@@ -20,6 +20,7 @@ class Named:
     one_batch: bool = False
     family: str = ""
     requires: tuple[str, ...] = ()
+    label: str = "a job"
 
 
 A, B, C = Named("a"), Named("b"), Named("c")

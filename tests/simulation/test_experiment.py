@@ -213,7 +213,7 @@ def test_a_shorter_horizon_keeps_the_listed_rounds_within_it():
         ({"prior": "beta:2", "n_arms": 3}, "2 numbers.*beta:1,1.*'beta:2'"),
         ({"prior": "uniform:1,0", "n_arms": 3}, "takes the lower number first"),
         ({"prior": "uniform"}, "n_arms must be at least 1"),
-        ({"best": 0.5, "n_arms": 3}, "best and gap go together"),
+        ({"best": 0.5, "n_arms": 3}, "best and gap are both required"),
         ({"best": 0.5, "gap": -0.1, "n_arms": 3}, "gap must be at least 0"),
         ({"best": 0.5, "gap": 0.6, "n_arms": 3}, "not a probability"),
         ({"means": [[0.5]]}, "means .*list of numbers"),

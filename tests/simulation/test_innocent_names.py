@@ -2,20 +2,25 @@
 
 from __future__ import annotations
 
-import re
-
 import numpy as np
 import pytest
 
-from bandits import Feedback, Policy, Problem, agent, environment, register_agent, register_environment, simulate
+from bandits import (
+    Feedback,
+    Policy,
+    Problem,
+    agent,
+    environment,
+    interfaces,
+    register_agent,
+    register_environment,
+    simulate,
+)
 from bandits.agents import IsolatedUCB
 from bandits.errors import BadParameter
-from bandits.protocol import Agent, Environment
 
-METHODS = {
-    kind: re.findall(r"^    - ``(\w+)\(", kind.__doc__, flags=re.M) + more
-    for kind, more in {Agent: ["answer", "leading", "phases"], Environment: ["bound", "informed_action"]}.items()
-}
+METHODS = ["phases", "bound"]
+METHODS += [name for kind in interfaces.__all__ for name in vars(getattr(interfaces, kind)) if not name.startswith("_")]
 
 
 class Turns:
@@ -55,16 +60,16 @@ def with_data(cls, names, value):
 
 
 def test_the_protocol_names_its_optional_methods():
-    assert {"learn_each", "update_some", "played"} <= set(METHODS[Agent])
-    assert {"log", "refuse", "renewed", "best_action", "watch", "remarks"} <= set(METHODS[Environment])
+    assert {"learn_each", "update_some", "played", "answer", "leading"} <= set(METHODS)
+    assert {"log", "refuse", "renewed", "best_action", "watch", "remarks"} <= set(METHODS)
 
 
 @pytest.mark.parametrize("value", [0, np.zeros(100), [], "word", np.log, len, dict], ids=repr)
 def test_data_with_the_names_of_optional_methods_changes_nothing(value):
     register_agent("plain")(Turns)
     register_environment("steps")(Steps)
-    register_agent("counting")(with_data(Turns, METHODS[Agent], value))
-    register_environment("noting")(with_data(Steps, METHODS[Environment], value))
+    register_agent("counting")(with_data(Turns, METHODS, value))
+    register_environment("noting")(with_data(Steps, METHODS, value))
     play = {"horizon": 5, "replications": 2}
     log = simulate([environment("steps"), environment("noting")], [agent("plain"), agent("counting")], **play)
     assert log.summary()["regret"].tolist() == [2.0] * 4  # rounds 2 and 4 play arm 0

@@ -109,7 +109,7 @@ def test_a_column_with_places_is_pointed_out():
     [
         ({"position": "spot"}, "has no column 'spot'"),
         ({"features": ["position"]}, "features are not supported for a log of slates"),
-        ({"position": "all_alike"}, "column 'all_alike' names 1 places, and there are 2 arms"),
+        ({"position": "all_alike"}, "column 'all_alike' has 1 positions for 2 arms"),
     ],
 )
 def test_what_places_cannot_be_is_said_in_one_line(change, message):

@@ -38,7 +38,7 @@ def test_a_list_has_none_of_the_arms_that_are_away():
     [
         ("ucb1", [3], BadParameter, r"absent .* 0 to 2.* got \[3\]"),
         ("ucb1", [0, 1, 2], BadParameter, "but not all"),
-        ("exp3_ix", [0], UnsupportedProblem, "cannot leave out arms"),
+        ("exp3_ix", [0], UnsupportedProblem, "does not support sleeping"),
     ],
 )
 def test_arms_that_cannot_be_away_are_named(name, absent, error, message):
