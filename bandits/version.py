@@ -1,3 +1,10 @@
 """The version of the package."""
 
 __version__ = "0.3.0"
+
+_SAME_NUMBERS = {"0.3.0": "0.2.0"}  # a release, and the earliest one that gives each cell the same numbers
+
+
+def _first_with_its_numbers(version: str | None) -> str | None:
+    """Runs of two releases can be merged or pooled if this is the same for both."""
+    return _SAME_NUMBERS.get(version or "", version)

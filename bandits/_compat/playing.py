@@ -15,7 +15,7 @@ from ..numerics.streams import Streams
 from ..scheduler import backends, ray_address
 from ..scheduler.gpus import slots_of
 from ..scheduler.ray_backend import RayBackend
-from ..scheduler.run_jobs import Outcome
+from ..scheduler.run_jobs import Outcome, _explaining_waits
 from ..scheduler.settings import Settings
 from ..scheduler.task_queue import TaskQueue
 from ..scheduler.tasks import Result, Task
@@ -79,6 +79,10 @@ def reach_ray(address: str) -> None:
 
 def measured(self: TaskQueue) -> bool:
     return all(backlog.estimate and backlog.estimate.measured for backlog in self._backlogs.values())
+
+
+def telling(agenda: TaskQueue, progress: Any) -> Any:
+    return _explaining_waits(agenda, progress)
 
 
 def busy(self: Worker) -> bool:

@@ -97,7 +97,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "scheduler.calls": _in("scheduler.calls", answer="Call.execute", hearing="collected_warnings"),
     "scheduler.crew": _in("scheduler.worker", Crew="IdleWorkers"),
     "scheduler.jobs": _in("scheduler.jobs", CellJob="Job"),
-    "scheduler.news": _in("scheduler.run_jobs", telling="_explaining_waits"),
+    "scheduler.news": _in(".playing", "telling"),
     "scheduler.ray_address": _in(".playing", "reach_ray"),
     "scheduler.run_jobs": _in("scheduler.run_jobs", WorkDone="Outcome")
     | _in("scheduler.processes", "terminate_as_interrupt")
@@ -220,7 +220,6 @@ CALLS: dict[
     "scheduler.backends": {"execute": {"task": "self"}, "run_tasks": {"agenda": "queue"}},
     "simulation.compiled_loop": {f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")},
     "scheduler.calls": {"answer": {"call": "self"}},
-    "scheduler.news": {"telling": {"agenda": "queue"}},
     "scheduler.run_jobs": {"Outcome.__init__": (".playing:work_done", 3, "dict")},
     "scheduler.tasks": {"execute": {"task": "self"}},
     "scheduler.worker": {"execute_in_time": {"order": "work"}, "Worker.send": {"order": "work"}},

@@ -15,7 +15,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..analysis.results.cells import CellInfo, read_facts
-from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, union
+from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, release_of, union
 from ..errors import RunFolderError
 from ..io.store.parts import encode, identity, missing_ranges, without_overlaps
 from ..io.store.run_folder import RunFolder
@@ -103,11 +103,11 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 f"{folder.place} and {model.place} differ in {', '.join(differing)}: runs can be merged if they differ "
                 "in replications, agents, environments or seed only. 'bandits show A B' reads any runs together"
             )
-        same_version = facts["versions"].get("bandits") == runs[model]["versions"].get("bandits")
+        same_version = release_of(facts) == release_of(runs[model])
         if not (same_version and plugin_hashes(facts) <= plugin_hashes(runs[model])):
             raise RunFolderError(
                 f"{folder.place} and {model.place} were played by different code: a plug-in has changed between them, "
-                "or bandits has another version. Repeat one of the runs with the plug-ins of the other"
+                "or their releases of bandits log other numbers. Repeat one of the runs with the code of the other"
             )
 
 

@@ -70,10 +70,11 @@ class Restore:
         if unknown := sorted(set(options) - set(takes) | set(options) & {"steps", "sigma_y"}):
             known = [name for name in takes if name not in ("steps", "sigma_y")]
             raise ValueError(f"{method} takes no option '{unknown[0]}': it takes {', '.join(known) or 'none'}")
-        for name, value in options.items() if method in TAKES else ():
+        built_in = method not in OWN
+        for name, value in options.items() if built_in else ():
             _check_option(method, name, value)
         self.method, self.operator, self.sigma_y, self.steps = method, operator, sigma_y, steps
-        if "projection" in TAKES.get(method, ()):  # the adjoint of averages would make images too faint
+        if built_in and "projection" in takes:  # the adjoint of averages would make images too faint
             options.setdefault("projection", "pinv" if operator == "pool" else "adjoint")
         own = {"steps": steps, "sigma_y": sigma_y}
         self.parameters = options | {name: value for name, value in own.items() if name in takes}

@@ -174,6 +174,18 @@ def test_parts_that_a_changed_plug_in_played_are_refused(bandits, plugin):
     assert "different code" in reply.err
 
 
+@pytest.mark.parametrize(("release", "merges"), [("0.2.0", True), ("0.1.0", False)])
+def test_parts_of_two_releases_merge_if_these_log_the_same_numbers(tmp_path, monkeypatch, release, merges):
+    today = played(tmp_path / "a", (1, 2))
+    monkeypatch.setattr("bandits.runs.run.versions", lambda: {"bandits": release})
+    parts = [today, played(tmp_path / "b", (2, 2), STUDY.replace(summary="worded otherwise"))]
+    if merges:
+        assert merge(parts, tmp_path / "whole").missing == 0
+    else:
+        with pytest.raises(RunFolderError, match="different code"):
+            merge(parts, tmp_path / "whole")
+
+
 def test_there_may_be_more_parts_than_replications(bandits):
     study = ("run", "quickstart", "--smoke", "--only", "ucb1", "--replications", 1, "--backend", "serial")
     assert [bandits(*study, "--part", f"{k}/2", "--out", k).code for k in (1, 2)] == [0, 0]

@@ -16,6 +16,7 @@ from typing import Any
 
 import numpy as np
 
+from ...version import _first_with_its_numbers
 from .cells import CellInfo, Source
 from .grouping import grouped
 
@@ -78,6 +79,11 @@ def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
     return list({repr(item): item for items in lists for item in items}.values())
 
 
+def release_of(run: Mapping[str, Any]) -> str | None:
+    """The earliest release with the numbers of the one that began a run."""
+    return _first_with_its_numbers(run["versions"].get("bandits"))
+
+
 def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
     """Hashes of the plug-ins that a run began with, and of what they import."""
     return {str(file.get("sha256")) for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))}
@@ -87,7 +93,7 @@ def _setup(run: Mapping[str, Any]) -> str:
     """What else than cells.parquet decides what a cell is: options of the run, and the code that played."""
     experiment = run["experiment"]
     options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
-    return json.dumps([options, run["versions"].get("bandits"), sorted(plugin_hashes(run))])
+    return json.dumps([options, release_of(run), sorted(plugin_hashes(run))])
 
 
 def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:

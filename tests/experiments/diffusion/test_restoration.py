@@ -226,8 +226,18 @@ def test_a_function_of_a_plug_in_meets_the_images_and_measurements_of_the_others
             RestoreMixture(method="fainter", options={"omega": 1.0})
     finally:
         del OWN["fainter"]
-    with pytest.raises(ValueError, match="'dps' already"):
-        register_restorer(dps)
+
+
+def test_a_method_of_a_plug_in_replaces_the_built_in_one_of_its_name():
+    def mcg(model, operator, y, noise, schedule, *, steps):
+        return Restored(operator.At(y), y, forward=77)
+
+    try:
+        with pytest.warns(UserWarning, match="your method 'mcg' replaces"):
+            register_restorer(mcg)
+        assert run(RestoreMixture(method="mcg", steps=3, chains=2), [0])["nfe_forward"].max() == 77
+    finally:
+        del OWN["mcg"]
 
 
 def test_an_operator_of_ones_own_works_with_every_method(monkeypatch, tmp_path_factory):

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from bandits.errors import BadParameter
+from bandits.registry import warn_of_shadowing
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -57,8 +58,10 @@ def register_restorer(function: F) -> F:
     It is called as ``function(model, operator, y, noise, schedule, steps=100, **options)`` and returns `Restored`, as
     `inverse.dps.dps` does. Its options are its parameters after the star.
     """
-    if function.__name__ in TAKES:
-        raise BadParameter(f"there is a method '{function.__name__}' already: give yours another name")
+    if function.__name__ in ("zero_fill", "codec_ceiling"):
+        raise BadParameter(f"'{function.__name__}' is a control of every study: give your method another name")
+    if function.__name__ in TAKES and function.__name__ not in OWN:
+        warn_of_shadowing("method", function.__name__)
     OWN[function.__name__] = function
     return function
 
@@ -69,8 +72,8 @@ def register_operator(function: F) -> F:
     It maps images (B, C, H, W) to measurements (B, ...), and must be linear. Its matrix is found by applying it to
     every pixel, so images should be small.
     """
-    if function.__name__ in OPERATORS:
-        raise BadParameter(f"there is an operator '{function.__name__}' already: give yours another name")
+    if function.__name__ in OPERATORS and function.__name__ not in OWN_OPERATORS:
+        warn_of_shadowing("operator", function.__name__)
     OWN_OPERATORS[function.__name__] = function
     return function
 
