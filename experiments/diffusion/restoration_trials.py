@@ -143,7 +143,7 @@ class RestoreMixture(Restore):
         chains: int = 64,
     ) -> None:
         super().__init__(method, operator, sigma_y, steps, options)
-        if "clip" in TAKES.get(method, ()):
+        if method not in OWN and "clip" in TAKES.get(method, ()):
             self.parameters.setdefault("clip", False)  # these images have no range
         if sigma_y == 0:
             raise ValueError("sigma_y must be positive: without noise the posterior has no density")
