@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from .._text._csv_cells import csv_cell
 from .._text.numbers import number
-from .._text.wording import visible
 from ..analysis.results import pairs, summaries
 from ..analysis.results.trials import summaries as trial_summaries
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
@@ -102,28 +102,13 @@ def as_csv(table: pd.DataFrame) -> str:
     """CSV whose text neither steers a terminal nor is taken for a formula by a spreadsheet."""
     table = _lists_as_text(table)
     text = table.select_dtypes(exclude=["number", "bool"])
-    return str(table.assign(**{name: text[name].map(_csv_cell) for name in text}).to_csv(index=False))
+    return str(table.assign(**{name: text[name].map(csv_cell) for name in text}).to_csv(index=False))
 
 
 def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:
     """Columns of arrays, such as the pulls of every arm, as JSON; NumPy would leave out all but six of a thousand."""
     lists = [name for name in table.columns if len(table) and isinstance(table[name].iloc[0], np.ndarray)]
     return table.assign(**{name: [json.dumps(value.tolist()) for value in table[name]] for name in lists})
-
-
-def _csv_cell(value: object) -> object:
-    """Put an apostrophe before text that begins like a formula and is no number: spreadsheets show it as it is."""
-    if not isinstance(value, str):
-        return value
-    return f"'{visible(value)}" if value[:1] in tuple("=+-@") and not _is_number(value) else visible(value)
-
-
-def _is_number(text: str) -> bool:
-    try:
-        float(text)
-    except ValueError:
-        return False
-    return True
 
 
 def as_latex(name: str, table: pd.DataFrame) -> str:

@@ -1,0 +1,20 @@
+"""Guard against CSV injection: text that a spreadsheet would run as a formula, or that would steer a terminal."""
+
+from __future__ import annotations
+
+from .wording import visible
+
+
+def csv_cell(value: object) -> object:
+    """Put an apostrophe before text that begins like a formula and is no number: spreadsheets show it as it is."""
+    if not isinstance(value, str):
+        return value
+    return f"'{visible(value)}" if value[:1] in tuple("=+-@") and not _is_number(value) else visible(value)
+
+
+def _is_number(text: str) -> bool:
+    try:
+        float(text)
+    except ValueError:
+        return False
+    return True
