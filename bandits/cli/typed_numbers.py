@@ -67,7 +67,7 @@ def _rate(word: str) -> float:
 
 
 def read_means(text: str) -> list[float]:
-    """Means from ``0.9,0.7``, or from a CSV or Parquet file with one row or one column."""
+    """Means from ``0.9,0.7``, or from a CSV, Parquet or .npy file with one row or one column."""
     rows = _read_rows("--means", text)
     if len(rows) > 1 and any(len(row) > 1 for row in rows):
         raise BadParameter(f"--means {text}: {len(rows)} rows, expected one row or one column of numbers")
@@ -78,12 +78,14 @@ def read_means(text: str) -> list[float]:
 
 
 def read_sigma(text: str, n_arms: int) -> list[list[float]]:
-    """Standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV or Parquet file.
+    """Standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV, Parquet or .npy file.
 
     One number, or K of them in one row, are the arms' own noise where nothing else is seen. An empty cell of a file is
     infinite.
     """
-    rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text)]
+    from ..theory.information_lp import warn_of_zeros
+
+    rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text, n_arms)]
     if len(rows) == 1 and len(rows[0]) in (1, n_arms):
         own = rows[0] * n_arms if len(rows[0]) == 1 else rows[0]
         return [[sd if seen == arm else math.inf for seen in range(n_arms)] for arm, sd in enumerate(own)]
@@ -93,21 +95,22 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
                 f"--sigma: row {i} of {len(rows)} has {len(row)} entries, expected {n_arms} rows of {n_arms}, as "
                 f"there are {n_arms} means; one number, or one row of {n_arms}, stands for a diagonal"
             )
+    warn_of_zeros(rows)
     return rows
 
 
-def _read_rows(option: str, text: str) -> list[list[float | None]]:
+def _read_rows(option: str, text: str, size: int | None = None) -> list[list[float | None]]:
     """Rows from a file, None for an empty cell, or from the text itself: numbers are never taken for a file's name."""
-    from ..io.tables.number_files import ENDINGS, read_numbers
+    from ..io.tables._matrices import names_file, read_matrix
 
     try:
-        if not text.lower().endswith(ENDINGS) and "/" not in text:
+        if not names_file(text) and "/" not in text:
             try:
                 return _rows_in(text)
             except ValueError:
                 if not os.path.isfile(text):  # noqa: PTH113 - Path raises where the text is too long for a name
                     raise
-        return read_numbers(text)
+        return read_matrix(text, option, size).rows
     except ValueError as error:
         raise BadParameter(f"{option}: {error}") from error
 

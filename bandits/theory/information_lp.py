@@ -27,6 +27,7 @@ References:
 from __future__ import annotations
 
 import math
+import warnings
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
@@ -148,6 +149,17 @@ def precisions(sigma: ArrayLike) -> FloatArray:
     with np.errstate(divide="ignore", over="ignore"):
         squares: FloatArray = 1.0 / _check_sigma(sigma) ** 2
     return squares
+
+
+def warn_of_zeros(sigma: ArrayLike) -> None:
+    """Warn of a noise matrix with zeros and no infinite entry, which is how an adjacency matrix looks."""
+    sd = np.asarray(sigma, dtype=np.float64)
+    if (sd == 0).any() and sd.any() and np.isfinite(sd).all():
+        warnings.warn(
+            "sigma has zeros and no inf, like an adjacency matrix, but 0 means an observation without noise. Write inf "
+            "where nothing is observed, or pass an adjacency matrix as the environment's graph.",
+            stacklevel=2,
+        )
 
 
 class WarmSimplex:

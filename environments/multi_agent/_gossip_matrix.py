@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Sized
+from numbers import Real
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.io.tables.number_files import ENDINGS, read_numbers
+from bandits.io.tables._matrices import names_file, read_matrix
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray
 
-from ..side_observations._feedback_graph import n_nodes
+from .._graphs import Edges, Nodes, edges_of, is_graph_object, read_graph
 
 __all__ = ["NETWORKS", "gossip_matrix", "reached", "resolve"]
 
@@ -21,6 +21,7 @@ BoolArray = NDArray[np.bool_]
 
 NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
 _ATTEMPTS = 10_000
+_LEARNERS = 24  # the default of the environment
 
 
 def gossip_matrix(
@@ -48,49 +49,86 @@ def gossip_matrix(
 
 
 def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Replace a file's name by the means or the gossip matrix in it, and a graph object by its gossip matrix.
+    """Replace a file by the means in it and a graph by its gossip matrix, whose size is the default of ``n_learners``.
 
     Raises:
-        ValueError: The file holds no table of numbers, or the graph's nodes are not the learners 0..N-1.
+        ValueError: A file holds no table of numbers, or the network is no graph on the learners 0..N-1.
     """
     plain = dict(parameters)
-    for name in ("network", "means"):
-        file: Any = parameters.get(name)
-        if isinstance(file, os.PathLike) or (isinstance(file, str) and file.lower().endswith(ENDINGS)):
-            rows = read_numbers(file)
-            for r, row in enumerate(rows if name == "means" else [], start=1):
-                if None in row:
-                    raise ValueError(f"{file}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
-            plain[name] = [[0.0 if entry is None else entry for entry in row] for row in rows]
-    network: Any = parameters.get("network")
-    if all(hasattr(network, name) for name in ("nodes", "edges", "has_edge")):
-        plain["network"] = _of_graph(network)
+    means, network = parameters.get("means"), parameters.get("network")
+    if names_file(means):
+        plain["means"] = rows = read_matrix(means, "means").rows
+        for r, row in enumerate(rows, start=1):
+            if None in row:
+                raise ValueError(f"{means}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
+    if network is None or (isinstance(network, str | int | float) and not names_file(network)):
+        return plain
+    n, assignment = parameters.get("n_learners"), parameters.get("assignment")
+    n = len(assignment) if n is None and isinstance(assignment, Sized) else n
+    if not isinstance(n, Real | None):
+        return plain  # the check of types refuses it
+    plain["network"] = _read(network, Nodes("network", "learner", None if n is None else int(float(n))))
+    if len(plain["network"]) != _LEARNERS:  # stored declarations that rely on the default stay as they are
+        plain.setdefault("n_learners", len(plain["network"]))
     return plain
 
 
-def _of_graph(graph: Any) -> list[list[float]]:
-    """Matrix of a graph: a learner asks each neighbour in proportion to the edge's "weight", which is 1 by default.
+def _read(network: Any, learners: Nodes) -> list[list[float]]:
+    """The gossip matrix of a network in any form; one that is given as such is checked later, by `_stochastic`."""
+    if is_graph_object(network):
+        return _of_graph(read_graph(network, learners))
+    table = read_matrix(network, "network", learners.count)
+    rows = [[entry or 0.0 for entry in row] for row in table.rows]
+    return rows if _holds_probabilities(rows, learners.count) else _of_graph(edges_of(table, learners))
+
+
+def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
+    """Whether the rows are meant as a gossip matrix, rightly or wrongly, and not as edges or their weights.
+
+    Weights are 0 and 1; or they have a zero diagonal, and are whole or symmetric. Other rows that do not sum to 1 are
+    more probably a mistake.
+    """
+    if len({len(row) for row in rows}) != 1:
+        return not all(len(row) in (2, 3) for row in rows)
+    matrix = np.array(rows)
+    height, width = matrix.shape
+    if width == (n or height) and (matrix >= 0).all() and _sum_to_one(matrix).all():
+        return True
+    whole = matrix == np.round(matrix)
+    if width in (2, 3) and (whole & (matrix >= 0))[:, :2].all():
+        return False
+    if height != width:
+        return width == 1
+    weights = not matrix.diagonal().any() and (whole.all() or (matrix == matrix.T).all())
+    return not (weights or np.isin(matrix, (0, 1)).all())
+
+
+def _of_graph(graph: Edges) -> list[list[float]]:
+    """Matrix of a graph: a learner asks each neighbour in proportion to the edge's weight, which is 1 by default.
 
     An edge of a directed graph points from the learner that asks to the one that is asked; parallel edges add up; loops
-    do not count.
+    do not count. An edge list is undirected, and may name an edge in both directions.
     """
-    n = n_nodes(graph, "network", "learners")
-    weights = np.zeros((n, n))
-    for i in range(n):
-        for j in range(n):
-            if i != j and graph.has_edge(i, j):
-                parallel = graph[i][j].values() if getattr(graph, "is_multigraph", bool)() else [graph[i][j]]
-                weights[i, j] = sum(_weight(edge.get("weight", 1.0), i, j) for edge in parallel)
+    weights = np.zeros((graph.n, graph.n))
+    for i, j, weight in graph.edges:
+        if graph.directed is None and weights[i, j] not in (0.0, weight):
+            raise ValueError(
+                f"the edge ({i}, {j}) of the network has the weights {weights[i, j]:g} and {weight:g}, but an edge "
+                "list is undirected. Pass a matrix or a networkx.DiGraph."
+            )
+        weights[i, j] = weight if graph.directed is None else weights[i, j] + weight
+        if not graph.directed:
+            weights[j, i] = weights[i, j]
+    np.fill_diagonal(weights, 0.0)
     rows: list[list[float]] = _in_proportion(weights).tolist()
     return rows
 
 
-def _weight(weight: Any, i: int, j: int) -> float:
-    if not isinstance(weight, int | float | np.number) or not 0 <= weight < np.inf:
-        raise ValueError(
-            f"the edge ({i}, {j}) of the network has the weight {weight!r}, expected a number of at least 0"
-        )
-    return float(weight)
+def _sum_to_one(matrix: FloatArray) -> BoolArray:
+    """Mark the rows that sum to 1, as closely as float32 can, or to 0."""
+    total = matrix.sum(axis=1)
+    right: BoolArray = (np.abs(total - 1.0) <= 1e-6) | (total == 0.0)
+    return right
 
 
 def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
@@ -103,10 +141,10 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
     matrix = np.array(rows, dtype=np.float64)
     for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
-    total = matrix.sum(axis=1)
-    for learner in np.flatnonzero((np.abs(total - 1.0) > 1e-6) & (total != 0.0)):  # float32 will do
+    for i in np.flatnonzero(~_sum_to_one(matrix)):
         raise ValueError(
-            f"row {learner} of network sums to {total[learner]:.10g}, expected 1 (or all zeros if it never asks)"
+            f"row {i} of network sums to {matrix[i].sum():.10g}, expected 1 (or all zeros if it never asks). If the "
+            "entries are weights, divide each row by its sum."
         )
     return _in_proportion(matrix)
 

@@ -1,27 +1,28 @@
-"""Build the feedback graph and its noise matrix from a matrix, a file, a graph or a random instance."""
+"""Build the feedback graph and its noise matrix from a matrix, a named graph, lists of arms or a random instance."""
 
 from __future__ import annotations
 
 import math
-import os
 import warnings
-from collections.abc import Mapping, Sequence, Sized
+from collections.abc import Sequence, Sized
 from typing import Any, Literal, cast
 
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.io.tables.number_files import read_numbers
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray
+from bandits.theory.information_lp import warn_of_zeros
 
 from .._checks import implied, vector, within
+from ._given_graph import resolve
 
-__all__ = ["Entry", "Graph", "Sigma", "instance", "n_nodes", "resolve"]
+__all__ = ["Entry", "Graph", "Sigma", "Weights", "instance", "resolve"]
 
 Entry = float | str | None
 Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
 Graph = Literal["standard", "full", "cycle", "star", "revealing", "random"] | Sequence[Sequence[int]]
+Weights = Literal["sigma", "precision", "ignore"]
 
 _SEED = 15101508  # of the numbered draws, whatever the seed of the run
 _MEANS, _SEES, _LEVELS = 0, 1, 2  # their tables
@@ -35,6 +36,8 @@ def instance(
     n_arms: int | None,
     density: float | None,
     draw: int,
+    self_loops: bool | None = None,
+    weights: Weights | None = None,
 ) -> tuple[FloatArray, FloatArray]:
     """Return the means (K,) and the noise matrix (K, K), infinite where unobserved; draw what is not given.
 
@@ -42,6 +45,12 @@ def instance(
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
     within("draw", draw, 0, 2**32 - 2)
+    given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
+    read = resolve(given | {"weights": weights} | ({"directed": True} if directed else {}))  # for direct construction
+    sigma, graph, n_arms, directed = read["sigma"], read.get("graph"), read["n_arms"], read.get("directed", False)
+    loops = read.get("self_loops") is not False
+    if read.get("weights") is not None:
+        raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
     if draw and means is not None and graph != "random":
         raise ValueError(
             f"draw={draw} selects a random instance, but means and graph are both fixed. Remove draw or means, or use "
@@ -67,11 +76,25 @@ def instance(
             raise ValueError(
                 "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
             )
-        return mean, _matrix(rows, k)
+        if not loops:
+            raise ValueError("sigma is a matrix, whose diagonal already defines the self-loops. Remove self_loops.")
+        return mean, _observable(_matrix(rows, k))
     low, high = _interval(sigma, graph)
     if density is not None:
-        return mean, _drawn(drawn, density, low, high, k)
-    return mean, np.where(_sees(graph, directed, k), low, np.inf)
+        levels = _drawn(drawn, density, low, high, k)
+    else:
+        levels = np.where(_sees(graph, directed, k), low, np.inf)
+    if not loops:
+        loopless = np.setdiff1d(np.arange(k), _listed_loops(graph))
+        levels[loopless, loopless] = np.inf
+    return mean, _observable(levels)
+
+
+def _listed_loops(graph: Graph | None) -> list[int]:
+    """Arms for which the graph itself has a self-loop: pairs [i, i], and the arm that reveals all."""
+    if graph is None or isinstance(graph, str):
+        return [0] if graph == "revealing" else []
+    return [group[0] for group in graph if len(set(group)) == 1]
 
 
 def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
@@ -128,6 +151,12 @@ def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
         if len(row) != n_arms:
             raise ValueError(f"sigma[{i}] has {len(row)} entries, expected {n_arms}: sigma is a K x K matrix")
     matrix = np.array([[_level(entry, i, j) for j, entry in enumerate(row)] for i, row in enumerate(sigma)])
+    warn_of_zeros(matrix)
+    return matrix
+
+
+def _observable(matrix: FloatArray) -> FloatArray:
+    """The noise matrix, with a warning for each arm that no arm observes."""
     for j in np.flatnonzero(~np.isfinite(matrix).any(axis=0)):
         warnings.warn(
             f"arm {j} is never observed: column {j} of sigma is infinite, so no agent can know whether it is the best",
@@ -172,57 +201,3 @@ def _sees(graph: Graph | None, directed: bool, n_arms: int) -> NDArray[np.bool_]
                 )
             sees[np.ix_(group[:1] if directed else group, group)] = True
     return sees
-
-
-def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Replace a file's name for sigma by the matrix in it, and a graph object by its edges.
-
-    Raises:
-        ValueError: The file holds no square matrix, or the graph's nodes are not the arms 0..K-1.
-    """
-    plain = dict(parameters)
-    sigma: Any = parameters.get("sigma")
-    graph: Any = parameters.get("graph")
-    if isinstance(sigma, str | os.PathLike):
-        plain["sigma"] = _square(sigma)
-    if all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed")):
-        plain["graph"] = _edges(graph, parameters)
-        if graph.is_directed():
-            plain["directed"] = True
-    return plain
-
-
-def _square(file: str | os.PathLike[str]) -> list[list[float]]:
-    """The matrix in a file, an empty cell standing for infinity."""
-    rows = read_numbers(file)
-    for r, row in enumerate(rows, start=1):
-        if len(row) != len(rows):
-            raise ValueError(
-                f"{file}: row {r} of {len(rows)} has {len(row)} entries, expected a K x K matrix for sigma"
-            )
-    return [[math.inf if level is None else level for level in row] for row in rows]
-
-
-def _edges(graph: Any, parameters: Mapping[str, Any]) -> list[list[int]]:
-    """Edges of a graph object such as networkx makes, sorted, without loops: every arm sees itself anyway."""
-    n, directed = n_nodes(graph, "graph", "arms"), bool(graph.is_directed())
-    if parameters.get("directed", directed) != directed:
-        kind = "directed" if directed else "undirected"
-        raise ValueError(f"the graph is {kind}, but directed={parameters['directed']}: leave directed out")
-    means = parameters.get("means")
-    expected = parameters.get("n_arms") if means is None else len(means)
-    if expected not in (None, n):
-        raise ValueError(f"the graph has {n} nodes, but there are {expected} arms")
-    pairs = {(int(edge[0]), int(edge[1])) for edge in graph.edges}
-    return [[i, j] for i, j in sorted(pairs if directed else {(min(p), max(p)) for p in pairs}) if i != j]
-
-
-def n_nodes(graph: Any, name: str, nodes: str) -> int:
-    """Number n of the nodes of a graph object, which must be 0..n-1; ``name`` and ``nodes`` are for the message."""
-    n = len(graph.nodes)
-    if set(graph.nodes) != set(range(n)):
-        raise ValueError(
-            f"the nodes of the {name} must be the {nodes} 0..{n - 1}. Relabel them with "
-            "networkx.convert_node_labels_to_integers."
-        )
-    return n

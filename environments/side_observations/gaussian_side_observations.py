@@ -34,7 +34,7 @@ from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
 from .._base import BaseEnvironment
-from ._feedback_graph import Graph, Sigma, instance, resolve
+from ._feedback_graph import Graph, Sigma, Weights, instance, resolve
 
 __all__ = ["GaussianSideObservations"]
 
@@ -98,18 +98,23 @@ class GaussianSideObservations(BaseEnvironment):
         means: Mean of each arm. Default: drawn uniformly from [0, 1].
         sigma: Standard deviations of the observations, in one of four forms. (1) A K x K noise matrix, whose row is the
             arm played and whose column is the arm observed. Use inf, "inf" or null for no observation, and 0 for a
-            noiseless one. (2) The name of a CSV or Parquet file with this matrix, where an empty cell also means inf.
-            (3) One number, for every edge of ``graph``. (4) For the graph "random", [low, high]: levels between arms
-            are uniform on this interval, and each arm observes itself at the geometric mean of low and high.
+            noiseless one. (2) The name of a CSV, Parquet or .npy file with this matrix, where an empty cell also means
+            inf. (3) One number, for every edge of ``graph``. (4) For the graph "random", [low, high]: levels between
+            arms are uniform on this interval, and each arm observes itself at the geometric mean of low and high.
         graph: Feedback graph: the arms that an arm observes besides itself. "standard" (none: bandit feedback), "full"
             (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe it),
             "revealing" (arm 0 observes all) or "random" (each other arm with probability ``density``). Or lists of arms
-            that observe each other: pairs are the edges of an undirected graph, and disjoint lists are cliques. From
-            Python, also a networkx graph whose nodes are the arms 0..K-1.
+            that observe each other: pairs are the edges of an undirected graph, and disjoint lists are cliques. Or a
+            K x K adjacency matrix, whose row is the arm played. Or the name of a file with this matrix or with edges.
+            From Python, also a networkx graph whose nodes are the arms 0..K-1.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
         draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn.
+        self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
+            true, but it must be given for an adjacency matrix in which only some arms have one.
+        weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
+            (1 / variance) or "ignore". An arm without a self-loop of its own observes itself at the level ``sigma``.
     """
 
     examples = (
@@ -119,6 +124,7 @@ class GaussianSideObservations(BaseEnvironment):
         {"means": [0.4, 0.6, 0.5], "graph": [[0, 1], [1, 2], [2, 1]], "directed": True},
         {"graph": "random", "n_arms": 10, "density": 0.3, "sigma": [0.5, 2.0], "draw": 3},
     )
+    later_parameters = ("self_loops", "weights")
     resolve = staticmethod(resolve)
 
     def __init__(
@@ -132,8 +138,10 @@ class GaussianSideObservations(BaseEnvironment):
         n_arms: int | None = None,
         density: float | None = None,
         draw: int = 0,
+        self_loops: bool | None = None,
+        weights: Weights | None = None,
     ) -> None:
-        self.means, self.sigma = instance(means, sigma, graph, directed, n_arms, density, draw)
+        self.means, self.sigma = instance(means, sigma, graph, directed, n_arms, density, draw, self_loops, weights)
         n_arms = self.means.size
         self._gaps = self.means.max() - self.means
         self._levels = np.ascontiguousarray(np.where(np.isfinite(self.sigma), self.sigma, -1.0).T)  # row: arm seen

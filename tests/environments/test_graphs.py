@@ -1,0 +1,178 @@
+"""One reader of graphs and matrices for feedback graphs and gossip networks."""
+
+from __future__ import annotations
+
+import math
+from pathlib import Path
+
+import networkx as nx
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Streams, environment
+from bandits.cli.typed_numbers import read_means, read_sigma
+from bandits.environments.side_observations.gaussian_side_observations import GaussianSideObservations
+from bandits.errors import BadParameter
+
+INF = math.inf
+EDGES = [(3, 0), (0, 1), (1, 4), (4, 2), (1, 3)]  # networkx then holds the nodes in the order 3, 0, 1, 4, 2
+ADJACENCY = np.array([[0, 1, 0, 1, 0], [1, 0, 0, 1, 1], [0, 0, 0, 0, 1], [1, 1, 0, 0, 0], [0, 1, 1, 0, 0]])
+WEIGHTS = ADJACENCY * np.add.outer(np.arange(5), np.arange(5)) / 4
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def saved(write, file="graph.csv", **how):
+    write(file, **how)
+    return file
+
+
+def graph_of(matrix):
+    return nx.Graph([(i, j, {"weight": matrix[i, j].item()}) for i, j in EDGES])
+
+
+MATRICES = {
+    "array": lambda m: m,
+    "lists": lambda m: m.tolist(),
+    "frame": pd.DataFrame,
+    "shuffled columns": lambda m: pd.DataFrame(m, list("abcde"), list("abcde"))[list("cabed")],
+    "npy": lambda m: saved(np.save, "graph.npy", arr=m),
+    "savetxt": lambda m: saved(np.savetxt, "graph.txt", X=m, header="a comment"),
+    "csv": lambda m: saved(pd.DataFrame(m).to_csv),
+    "csv read back": lambda m: pd.read_csv(saved(pd.DataFrame(m).to_csv)),
+    "csv without index": lambda m: saved(pd.DataFrame(m).to_csv, index=False),
+    "csv without header": lambda m: saved(pd.DataFrame(m).to_csv, header=False),
+    "csv with names": lambda m: Path(saved(pd.DataFrame(m, list("edcba"), list("edcba")).to_csv)),
+    "csv with named columns": lambda m: saved(pd.DataFrame(m, columns=list("edcba")).to_csv, index=False),
+    "parquet": lambda m: saved(pd.DataFrame(m).rename(columns=str).iloc[::-1].to_parquet, "graph.parquet"),
+}
+GRAPHS = MATRICES | {
+    "networkx": graph_of,
+    "sparse": lambda m: nx.adjacency_matrix(graph_of(m), range(5)),
+    "csv of networkx": lambda m: saved(nx.to_pandas_adjacency(graph_of(m)).to_csv),
+    "edges with attributes": lambda m: list(graph_of(m).edges(data=True)),
+    "triples": lambda m: list(graph_of(m).edges(data="weight")),
+    "frame of edges": lambda m: nx.to_pandas_edgelist(graph_of(m))[["weight", "target", "source"]],
+    "csv of edges": lambda m: saved(nx.to_pandas_edgelist(graph_of(m)).to_csv),
+    "edgelist": lambda m: saved(lambda file: nx.write_edgelist(graph_of(m), file), "graph.edgelist"),
+    "weighted edgelist": lambda m: saved(lambda file: nx.write_weighted_edgelist(graph_of(m), file), "graph.txt"),
+}
+
+
+def noise(**parameters):
+    return environment("gaussian_side_observations", **parameters).build(Streams(0, 2)).sigma
+
+
+def gossip(network, **more):
+    return environment("collaborative", n_bandits=1, network=network, **more).build(Streams(0, 2)).gossip
+
+
+@pytest.mark.parametrize("form", GRAPHS)
+def test_every_form_gives_the_same_feedback_graph_and_the_same_network(form):
+    given = GRAPHS[form](ADJACENCY)
+    for known in ({}, {"means": [0.0] * 5}):
+        assert (np.isfinite(noise(graph=given, **known)) == ADJACENCY + np.eye(5)).all()
+    assert gossip(given) == pytest.approx(ADJACENCY / ADJACENCY.sum(axis=1, keepdims=True))
+
+
+@pytest.mark.parametrize("form", GRAPHS)
+def test_weights_are_used_as_the_user_says(form):
+    given = GRAPHS[form](WEIGHTS)
+    levels = np.where(ADJACENCY, WEIGHTS, np.where(np.eye(5), 3.0, INF))
+    assert (noise(graph=given, weights="sigma", sigma=3) == levels).all()
+    assert noise(graph=given, weights="precision")[1, 3] == 1.0
+    assert noise(graph=given, weights="precision")[1, 0] == 2.0
+    assert (noise(graph=given, weights="ignore") == noise(graph=EDGES)).all()
+    with pytest.raises(BadParameter, match="Say what weights mean"):
+        noise(graph=given, n_arms=5)
+    assert gossip(given) == pytest.approx(WEIGHTS / WEIGHTS.sum(axis=1, keepdims=True))
+
+
+@pytest.mark.parametrize("form", MATRICES)
+def test_a_noise_matrix_and_a_gossip_matrix_in_every_form(form):
+    levels = np.where(np.triu(np.ones((5, 5))), np.arange(1.0, 26.0).reshape(5, 5), INF)
+    assert (noise(sigma=MATRICES[form](levels)) == levels).all()
+    if isinstance(file := MATRICES[form](levels), str):
+        assert read_sigma(file, 5) == levels.tolist()
+    asks = (np.eye(5) + 3 * np.roll(np.eye(5), 1, axis=1)) / 4
+    assert (gossip(MATRICES[form](asks)) == asks).all()
+
+
+def test_the_adjacency_matrix_of_a_cycle_has_the_bound_of_the_cycle():
+    cycle, means = nx.to_numpy_array(nx.cycle_graph(6), dtype=bool), [1, 0.8, 0.5, 0.6, 0.3, 0.7]
+    spec = environment("gaussian_side_observations", means=means, graph=cycle)
+    assert spec.build(Streams(0, 2)).bound().constants[0] == pytest.approx(5.0)
+    assert spec.parameters == environment(spec.name, means=means, graph=nx.cycle_graph(6)).parameters
+    assert GaussianSideObservations(Streams(0, 2), means=means, graph=cycle).bound().constants[0] == pytest.approx(5.0)
+
+
+@pytest.mark.parametrize("n", [2, 3])
+def test_every_small_adjacency_matrix_is_read_rightly_or_refused(n):
+    read = 0
+    for bits in range(2 ** (n * n)):
+        matrix = (bits >> np.arange(n * n) & 1).reshape(n, n)
+        if matrix.any(axis=0).all():
+            try:
+                sees = np.isfinite(noise(graph=matrix, n_arms=n, self_loops=False))
+            except BadParameter as error:
+                assert n == 2 and "may be an adjacency matrix or a list of edges" in str(error)
+                sees = np.isfinite(noise(graph=nx.DiGraph(matrix), self_loops=False))
+            assert (sees == matrix).all()
+            read += 1
+    assert read == (2**n - 1) ** n
+
+
+def test_edge_lists_give_the_number_of_learners():
+    path = [[0, 1, 0], [0.5, 0, 0.5], [0, 1, 0]]
+    assert gossip([(0, 1), (1, 2)]).tolist() == gossip([(0, 1), (1, 0), (1, 2)]).tolist() == path
+    assert gossip(saved(pd.DataFrame([(0, 1), (2, 1)]).to_csv)).tolist() == path
+    assert gossip([(0, 1), (1, 2)], n_learners=4)[3].tolist() == [0, 0, 0, 0]
+    assert "n_learners" not in environment("collaborative", network=nx.cycle_graph(24)).given
+
+
+def test_named_graphs_without_self_loops():
+    assert (np.isfinite(noise(graph="full", n_arms=3, self_loops=False)) == 1 - np.eye(3)).all()
+    assert np.isfinite(noise(graph="revealing", n_arms=2, self_loops=False)).tolist() == [[1, 1], [0, 0]]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "message"),
+    [
+        ({"graph": ADJACENCY, "n_arms": 6}, "has 5 nodes, but there are 6 arms"),
+        ({"graph": 1 - np.eye(3), "n_arms": 6}, "has 3 nodes, but there are 6 arms"),
+        ({"graph": ADJACENCY[:4], "n_arms": 5}, "expected a square adjacency matrix"),
+        ({"graph": np.array(EDGES).T, "n_arms": 5}, "expected a square adjacency matrix"),
+        ({"graph": ADJACENCY + np.diag([1, 1, 0, 0, 0])}, "only 2 of the 5 arms have a self-loop"),
+        ({"graph": np.triu(ADJACENCY), "directed": False}, "the graph is directed"),
+        ({"graph": [[0, 1, 2], [1, 0, 3], [2, 3, 0]], "n_arms": 3}, "Say what weights mean"),
+        ({"graph": [[0, 1, 5], [2, 0, 3], [2, 1, 0]], "weights": "sigma"}, "may be an adjacency matrix or a list"),
+        ({"graph": [(1, 2), (2, 3), (3, 4)]}, "no edge of the graph has arm 0"),
+        ({"graph": [("a", "b")]}, "'a' is not a number"),
+        ({"graph": pd.DataFrame({"source": [0], "target": [1], "km": [7]})}, "Name the weights 'weight'"),
+        ({"graph": pd.DataFrame(ADJACENCY, [2, 1, 3, 4, 5], [2, 1, 3, 4, 5])}, "Sort them, or number them from 0"),
+        ({"graph": "cycle", "n_arms": 3, "weights": "sigma"}, "Remove weights"),
+        ({"sigma": np.ones((2, 2)), "self_loops": False}, "Remove self_loops"),
+    ],
+)
+def test_what_is_wrong_or_in_doubt_gets_one_line(parameters, message):
+    with pytest.raises(BadParameter, match=message) as refused:
+        noise(**parameters)
+    assert "\n" not in str(refused.value)
+
+
+def test_an_adjacency_matrix_as_sigma_is_warned_of():
+    for matrix in (ADJACENCY, ADJACENCY + np.eye(5), WEIGHTS):
+        with pytest.warns(UserWarning, match="like an adjacency matrix"):
+            noise(sigma=matrix)
+    with pytest.warns(UserWarning, match="like an adjacency matrix"):
+        read_sigma("1,0;0,1", 2)
+
+
+def test_means_with_the_labels_of_pandas():
+    assert read_means(saved(pd.Series([0.5, 0.25, 1]).to_csv)) == [0.5, 0.25, 1]
+    means = [[0.5, 0.25, 0.1], [0.1, 0.2, 0.3]]
+    assert environment("collaborative", means=saved(pd.DataFrame(means).to_csv)).parameters["means"] == means
