@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 from collections.abc import Sequence
 from typing import Any
 
@@ -10,6 +9,7 @@ from .._text.labels import names_in
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import entries, find
+from ..simulation._values import read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, plain
 
@@ -77,11 +77,19 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
         if parameter not in own:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, own)}")
         values = [(spec, plain(spec.parameters[parameter])) for spec in named if parameter in spec.parameters]
-        named = [spec for spec, value in values if value == wanted]
+        named = [spec for spec, value in values if _is(value, wanted)]
         if not named:
-            known = ", ".join(dict.fromkeys(str(value) for _, value in values))
+            known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
             raise BadParameter(f"--agents: '{name}' has no {parameter} = {wanted} here, but {known}")
     return named
+
+
+def _is(value: Any, wanted: Any) -> bool:
+    """Whether a parameter has the value wanted; an agent, whether it has that name and those parameters."""
+    if not isinstance(value, Spec):
+        return bool(value == wanted)
+    name, parameters = _call(str(wanted), "--agents")
+    return name == value.name and all(_is(plain(value.parameters.get(key)), v) for key, v in parameters.items())
 
 
 def _words(spec: Spec) -> set[str]:
@@ -91,17 +99,7 @@ def _words(spec: Spec) -> set[str]:
 
 def _call(text: str, option: str) -> tuple[str, dict[str, Any]]:
     """A name, and the parameters in brackets behind it."""
-    if "(" not in text:
-        return text, {}
     try:
-        match ast.parse(text, mode="eval").body:
-            case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
-                return name, {str(key.arg): _literal(key.value) for key in keywords}
-        raise ValueError
-    except (SyntaxError, ValueError):
+        return read_call(text)
+    except ValueError:
         raise BadParameter(f"{option}: expected a name such as moss or 'ucb1(c=1.0)', got '{text}'") from None
-
-
-def _literal(value: ast.expr) -> Any:
-    """A number, a list and the like; a word may stand without quotes."""
-    return value.id if isinstance(value, ast.Name) else ast.literal_eval(value)

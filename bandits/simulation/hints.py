@@ -22,11 +22,12 @@ def coerced(value: Any, hint: Any, where: str) -> Any:
     """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
     converted = _converted(value, hint)
     if converted is _WRONG or (isinstance(value, float) and math.isnan(value)):
-        raise BadParameter(f"{where} must be {' or '.join(map(_describe, _options(hint)))}, got {value!r}")
+        raise BadParameter(f"{where} must be {' or '.join(map(_describe, options(hint)))}, got {value!r}")
     return converted
 
 
-def _options(hint: Any) -> tuple[Any, ...]:
+def options(hint: Any) -> tuple[Any, ...]:
+    """The members of a union, or the hint alone."""
     union = isinstance(hint, types.UnionType) or typing.get_origin(hint) is typing.Union
     return typing.get_args(hint) if union else (hint,)
 
@@ -34,8 +35,8 @@ def _options(hint: Any) -> tuple[Any, ...]:
 def _converted(value: Any, hint: Any) -> Any:
     """The value as the first type of the hint that it fits, or `_WRONG`. Anything fits a hint of another kind."""
     number, arguments = isinstance(value, int | float) and not isinstance(value, bool), typing.get_args(hint)
-    if len(options := _options(hint)) > 1:
-        return next((fit for option in options if (fit := _converted(value, option)) is not _WRONG), _WRONG)
+    if len(members := options(hint)) > 1:
+        return next((fit for member in members if (fit := _converted(value, member)) is not _WRONG), _WRONG)
     if hint is float:
         too_large = isinstance(value, int) and abs(value) > sys.float_info.max
         return float(value) if (number and not too_large) or value in ("inf", "-inf") else _WRONG  # see `written`
@@ -61,7 +62,7 @@ def _describe(hint: Any) -> str:
     if typing.get_origin(hint) is None:
         return str(hint)
     depth = 1
-    while (inner := next((o for a in typing.get_args(hint) for o in _options(a) if _is_list(o)), None)) is not None:
+    while (inner := next((o for a in typing.get_args(hint) for o in options(a) if _is_list(o)), None)) is not None:
         hint, depth = inner, depth + 1
     items = {(int,): "whole numbers", (str,): "words, such as [a, b]"}.get(typing.get_args(hint)[:1], "numbers")
     return f"a list of {'lists of ' * (depth - 1)}{items}"

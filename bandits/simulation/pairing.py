@@ -1,12 +1,14 @@
 """Pair an agent with an environment: check compatibility, build the agent's `Problem`, and add wrappers.
 
 The loop knows one kind of agent. Slates (`SlateAgent`), delayed feedback (`DelayedAgent`) and shuffled arms
-(`Shuffled`) are wrappers around it, innermost first, so they can be combined freely.
+(`Shuffled`) are wrappers around it, innermost first, so they can be combined freely. In a multi-agent environment, a
+single-learner agent plays as independent `Copies`.
 """
 
 from __future__ import annotations
 
 import dataclasses
+from functools import partial
 from typing import Any
 
 from ..errors import BadParameter, UnsupportedProblem
@@ -15,6 +17,7 @@ from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
 from .delays.schedule import Arrivals
 from .specs import Spec
+from .wrappers._copies import Copies
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
 
@@ -70,8 +73,11 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
 
 
 def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
-    """Construct the agent; one that plays one arm at a time is asked once for each place of a list."""
-    if problem.n_places is None or lookup("agent", agent.name).abilities.plays_lists:
+    """Construct the agent: with a copy for each learner, or asked for each position of a slate, if it needs that."""
+    can = lookup("agent", agent.name).abilities
+    if problem.n_learners is not None and not can.plays_population:
+        return copies_of(agent, problem, streams, problem.n_learners)
+    if problem.n_places is None or can.plays_lists:
         return agent.build(problem, streams.for_agent())
     places = SlateAgent(problem, streams.size)
     player = agent.build(places.problem, streams.for_agent())
@@ -81,6 +87,26 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
             "use cucb or ucb1"
         )
     return places.fill(player)
+
+
+def copies_of(learner: Spec, problem: Problem, streams: Any, n: int, **options: Any) -> Copies:
+    """Construct n copies of a single-learner agent in each replication; `Copies` has the options.
+
+    Raises:
+        UnsupportedProblem: The agent cannot play as one learner of this problem.
+    """
+    if lookup("agent", learner.name).abilities.plays_population:
+        raise UnsupportedProblem(f"learner must be a single-learner agent, such as imed, got {learner.label}")
+    if learner.gives_answers:
+        raise UnsupportedProblem(
+            f"agent {learner.label}: does best-arm identification and stops, but the learners of a multi-agent "
+            "environment play until the horizon: use a regret minimiser, such as imed"
+        )
+    return Copies(partial(_build_learner, learner), problem, streams, n, **options)
+
+
+def _build_learner(learner: Spec, problem: Problem, streams: Any) -> Any:
+    return build_for(learner, problem_for(learner, problem, problem.horizon), streams)
 
 
 def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
@@ -123,7 +149,7 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
 
 def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
     """None if the agent chooses what the problem asks for."""
-    fills_list, n = problem.n_places is not None and not can.plays_lists, problem.n_learners
+    fills_list = problem.n_places is not None and not can.plays_lists
     if problem.absent is not None and not can.leaves_out_arms:
         return "does not support sleeping (absent) arms: use ucb1 or linucb"
     if fills_list and not can.leaves_out_arms:
@@ -134,10 +160,8 @@ def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
         return "needs a continuous search space, but the environment has discrete arms: use ucb1"
     if problem.box is not None and not can.chooses_points:
         return "needs discrete arms, but the environment has a continuous search space: use cma"
-    if n is None and can.plays_population:
+    if problem.n_learners is None and can.plays_population:
         return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
-    if n is not None and not can.plays_population:
-        return f"controls one learner, but the environment has {n}: use a multi-agent algorithm, such as isolated_ucb"
     return None
 
 

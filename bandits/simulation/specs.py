@@ -7,15 +7,16 @@ Parameters are the keyword-only arguments of the constructor; their annotations 
 declaration is plain data (numbers, words, lists). It is stored in run.json, hashed into the key of a cell, and sent to
 workers. A class that also accepts files or objects has a static method ``resolve``, which replaces them by their
 contents when the declaration is made. So the run does not need the file later, and does not notice if it changes.
+
+A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. It
+can also be given as text, ``"ucb1(c=1)"``. Its parameters, defaults and version count like those of the outer one.
 """
 
 from __future__ import annotations
 
 import dataclasses
-import hashlib
 import inspect
 import json
-import math
 import typing
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -23,14 +24,12 @@ from dataclasses import dataclass, field
 from functools import cache, cached_property
 from typing import Any, Literal
 
-import numpy as np
-
-from .._text.wording import shortened
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
 from ..protocol import method
-from ..registry import find, lookup
+from ..registry import Entry, find, lookup
+from ._values import alike, inside, key_of, plain, read_call, short, written
 from .delays.schedule import Arrivals
-from .hints import coerced
+from .hints import coerced, options
 
 __all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_known", "plain", "written"]
 
@@ -84,7 +83,7 @@ class Spec:
     @property
     def declared(self) -> dict[str, Any]:
         """Its `parameters` as `written`, without those that later versions have added."""
-        known: dict[str, Any] = written(self.parameters)
+        known: dict[str, Any] = written(self.parameters | {name: _spelt_out(a) for name, a in self._inner.items()})
         if self.defaults is None:
             return known
         then = {name: value for name, value in self.defaults.items() if name not in self.given}
@@ -93,8 +92,19 @@ class Spec:
     @property
     def identity(self) -> list[Any]:
         """What the key of a cell says of it."""
-        version = lookup(self.kind, self.name).version
-        return [self.name, self.declared, *([version] if version > 1 else [])]  # the first says nothing of versions
+        versions = [entry.version for entry in self.entries]
+        return [self.name, self.declared, *(versions if max(versions) > 1 else [])]  # the first says nothing of them
+
+    @property
+    def entries(self) -> list[Entry]:
+        """Its registry entry, followed by those of the agents among its parameters."""
+        return [lookup(self.kind, self.name), *(entry for inner in self._inner.values() for entry in inner.entries)]
+
+    @property
+    def _inner(self) -> dict[str, Spec]:
+        """Those of its parameters that are agents."""
+        names = _agent_keywords(lookup(self.kind, self.name).target)
+        return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
     @property
     def arrivals(self) -> Arrivals | None:
@@ -104,8 +114,8 @@ class Spec:
 
     @property
     def built_in(self) -> bool:
-        """True if it comes with the package; False if it comes from a plug-in, script or notebook."""
-        return lookup(self.kind, self.name).origin.startswith("bandits.")
+        """True if it comes with the package; False if it, or an agent in it, comes from a plug-in or script."""
+        return all(entry.origin.startswith("bandits.") for entry in self.entries)
 
     @property
     def gives_answers(self) -> bool:
@@ -117,15 +127,15 @@ class Spec:
         """The title, or the name with the parameters that were given: ``ucb1(c=4)``."""
         if self.title is not None:
             return self.title
-        return f"{self.name}({_inside(self.given)})" if self.given else self.name
+        return f"{self.name}({inside(self.given)})" if self.given else self.name
 
     @property
     def full_label(self) -> str:
         """Like `label`, with every number of every list."""
         if self.title is not None:
             return self.title
-        inside = ", ".join(f"{name}={json.dumps(written(value))}" for name, value in self.given.items())
-        return f"{self.name}({inside})" if inside else self.name
+        full = {name: v.full_label if isinstance(v, Spec) else json.dumps(written(v)) for name, v in self.given.items()}
+        return _call(self.name, full)
 
     def named(self, title: str) -> Spec:
         """Return a copy with a title for tables, figures and reports: ``environment(...).named("E12")``.
@@ -142,7 +152,7 @@ class Spec:
     def with_parameters(self, **changes: Any) -> Spec:
         """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``."""
         changed = {**self.changed, **changes}
-        title = self.title and f"{self.title.removesuffix(f'({_inside(self.changed)})')}({_inside(changed)})"
+        title = self.title and f"{self.title.removesuffix(f'({inside(self.changed)})')}({inside(changed)})"
         return Spec(self.kind, self.name, {**self.given, **changes}, title, changed, self.defaults)
 
     def late(self, **arrivals: Any) -> Spec:
@@ -204,14 +214,8 @@ class Spec:
         return spec if data.get("title") is None else spec.named(data["title"])
 
 
-def alike(now: Any, then: Any) -> bool:
-    """Whether two declarations say the same, as JSON; those of version 0.1.0 say nothing of defaults."""
-    if isinstance(now, Mapping) and isinstance(then, Mapping):
-        names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
-        return all(alike(now.get(name), then.get(name)) for name in names)
-    if isinstance(now, list) and isinstance(then, list):
-        return len(now) == len(then) and all(map(alike, now, then))
-    return bool(now == then)
+written.register(Spec, Spec.as_json)
+short.register(Spec, lambda spec: spec.label)
 
 
 def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
@@ -291,6 +295,7 @@ def _without_files(spec: Spec) -> dict[str, Any]:
     resolve = method(target, "resolve") or dict
     try:
         given = {name: plain(value) for name, value in resolve(spec.given).items()}
+        given |= {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
         return given if spec.kind != "environment" or "delay" in _keywords(target) else Arrivals.resolve(given)
     except (ValueError, TypeError) as error:
         raise BadParameter(f"{spec.kind} '{spec.name}': {error}") from error
@@ -299,9 +304,7 @@ def _without_files(spec: Spec) -> dict[str, Any]:
 def _resolve(spec: Spec) -> dict[str, Any]:
     """Check given parameters against the constructor's keyword-only ones and fill in the defaults."""
     target = lookup(spec.kind, spec.name).target
-    accepted, hints = _keywords(target), dict[str, Any]()
-    with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
-        hints = _type_hints(target)
+    accepted, hints = _keywords(target), _known_hints(target)
     if spec.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
         late = {name: p for name, p in _keywords(Arrivals).items() if name not in accepted}
         accepted = accepted | {name: p for name, p in late.items() if name in spec.given}
@@ -329,6 +332,9 @@ def _resolve(spec: Spec) -> dict[str, Any]:
     for name in getattr(target, "later_parameters", ()):  # listed only where they change something, too
         if resolved[name] == plain(accepted[name].default):
             del resolved[name]
+    for name in resolved.keys() & _agent_keywords(target):
+        if inner := _as_agent(spec, name, resolved[name]):
+            resolved[name], _ = inner, inner.parameters  # its mistakes show with those of the outer one
     try:
         json.dumps(written(resolved))
     except (TypeError, ValueError) as error:
@@ -349,53 +355,35 @@ def _type_hints(target: Any) -> dict[str, Any]:
     return typing.get_type_hints(target.__init__)
 
 
-def plain(value: Any) -> Any:
-    """JSON-ready copy: arrays, tables of pandas and tuples to lists, NumPy scalars to Python's."""
-    if hasattr(value, "to_numpy"):
-        value = value.to_numpy()
-    if isinstance(value, np.ndarray):
-        return value.tolist()
-    if isinstance(value, np.generic):
-        return value.item()
-    if isinstance(value, Mapping):
-        return {str(k): plain(v) for k, v in value.items()}
-    if isinstance(value, set | frozenset):
-        return sorted((plain(v) for v in value), key=repr)
-    if isinstance(value, Iterable) and not isinstance(value, str):
-        return [plain(v) for v in value]
-    return value
+def _known_hints(target: Any) -> dict[str, Any]:
+    with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
+        return _type_hints(target)
+    return {}
 
 
-def written(value: Any) -> Any:
-    """Like `plain`, with the word "inf" for infinity, which JSON has no number for."""
-    value = plain(value)
-    if isinstance(value, dict):
-        return {k: written(v) for k, v in value.items()}
-    if isinstance(value, list):
-        return [written(v) for v in value]
-    return str(value) if isinstance(value, float) and math.isinf(value) else value
+def _agent_keywords(target: Any) -> list[str]:
+    """Parameters whose values are agents."""
+    return [name for name, hint in _known_hints(target).items() if Spec in options(hint)]
 
 
-def key_of(identity: Mapping[str, Any]) -> str:
-    """Hash of plain data: a letter first, so that no reader takes it for a number."""
-    text = json.dumps(identity, sort_keys=True, separators=(",", ":"))
-    return "c" + hashlib.sha256(text.encode()).hexdigest()[:15]
+def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
+    """An agent from a `Spec`, from text, or from what `Spec.as_json` wrote; None if the parameter is optional."""
+    optional = type(None) in options(_type_hints(lookup(outer.kind, outer.name).target)[parameter])
+    if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
+        return value
+    if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
+        return Spec.from_json("agent", value)
+    if isinstance(value, str):
+        with suppress(ValueError):
+            return Spec("agent", *read_call(value))
+    got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else repr(value)
+    raise BadParameter(f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}")
 
 
-def _inside(parameters: Mapping[str, Any]) -> str:
-    return ", ".join(f"{name}={_short(plain(value))}" for name, value in parameters.items())
+def _spelt_out(spec: Spec) -> str:
+    """An agent with all its parameters, as text that `read_call` reads."""
+    return _call(spec.name, {name: repr(value) for name, value in sorted(spec.declared.items())})
 
 
-def _short(value: Any) -> str:
-    """A value as labels show it: without trailing zeros, the ends of long lists and words, the shape of a matrix."""
-    if isinstance(value, float):
-        return repr(value).removesuffix(".0")
-    if isinstance(value, list):
-        widths = {len(row) if isinstance(row, list) else 0 for row in value}
-        if len(widths) == 1 and max(widths) > 4:
-            return f"[{len(value)} x {max(widths)}]"
-        items = [_short(v) for v in value]
-        if len(items) > 4:
-            items = [*items[:2], "...", items[-1]]
-        return "[" + ", ".join(items) + "]"
-    return shortened(value, 100) if isinstance(value, str) else str(value)
+def _call(name: str, values: Mapping[str, str]) -> str:
+    return f"{name}({', '.join(f'{key}={value}' for key, value in values.items())})" if values else name

@@ -27,10 +27,11 @@ class RoundValidator:
         problem: The problem, which defines the shapes.
         size: Number of replications B.
         first: Number of the first replication, for messages.
+        copies: Consecutive lanes that belong to one replication, for messages.
     """
 
-    def __init__(self, problem: Problem, size: int, first: int = 0) -> None:
-        self._n_arms, self._size, self._first = problem.n_arms, size, first
+    def __init__(self, problem: Problem, size: int, first: int = 0, copies: int = 1) -> None:
+        self._n_arms, self._size, self._first, self._copies = problem.n_arms, size, first, copies
         self._shape = (size,) if problem.n_learners is None else (problem.n_learners, size)
         self._n_places, self._lists, self._calls = problem.n_places, _rows(problem.lists), 0
         self._action_shape = self._shape if problem.n_places is None else (problem.n_places, size)
@@ -53,7 +54,7 @@ class RoundValidator:
             self._action = self._converted(action)
             self._flat_action = self._action.reshape(-1)  # a view: the array is contiguous
         if (at := first_invalid(self._flat_action, self._n_arms, 0 if self._n_places is None else -1)) >= 0:
-            arm, replication = self._flat_action[at], self._first + at % self._size
+            arm, replication = self._flat_action[at], self._first + at % self._size // self._copies
             raise PlayError(f"the agent chose arm {arm}, expected 0..{self._n_arms - 1} (replication {replication})")
         if self._n_places is not None and (b := _first_repeated(self._action)) >= 0:
             listed = self._action[:, b].tolist()

@@ -336,9 +336,7 @@ def test_groups_larger_than_learners_know_are_declined():
         simulate(environment("collaborative", peers=2), aware(3), horizon=5)
 
 
-def test_agents_for_one_learner_and_populations_decline_each_other():
-    with pytest.raises(UnsupportedProblem, match="controls one learner, but the environment has 24"):
-        simulate(ENVIRONMENTS["24 on 4"][1], agent("ucb1"), horizon=5)
+def test_a_multi_agent_algorithm_declines_a_single_learner():
     with pytest.raises(UnsupportedProblem, match="needs a multi-agent environment"):
         simulate(environment("bernoulli", means=[0.5, 0.4]), UNAWARE, horizon=5)
 

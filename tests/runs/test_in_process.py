@@ -28,8 +28,8 @@ def test_several_agents_and_environments_play_as_each_pair_does_alone():
 
 
 def test_an_agent_that_cannot_play_is_left_out_with_a_warning():
-    with pytest.warns(UserWarning, match="left out on collaborative.*: kl_ucb"):
-        log = simulate(environment("collaborative"), [agent("kl_ucb"), agent("isolated_ucb")], horizon=5)
+    with pytest.warns(UserWarning, match="left out on collaborative.*: linucb"):
+        log = simulate(environment("collaborative"), [agent("linucb"), agent("isolated_ucb")], horizon=5)
     assert [cell.agent for cell in log.cells] == ["isolated_ucb"]
 
 
