@@ -16,6 +16,7 @@ __all__ = ["MOST_CHOICES", "cleaned", "is_lists", "is_number", "is_words", "with
 MOST_CHOICES = 1000  # different words of a column, which are told apart
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
 UNCLEAR = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
+SPACES = "[\u00a0\u2000-\u200a\u202f]"  # that look like the usual one
 KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
 
 
@@ -141,7 +142,7 @@ def _read(column: Any) -> tuple[Any, _Numbers | None, tuple[str, str] | None]:
     plain = texts.copy()
     plain[texts] = words[texts].astype(str).str.fullmatch(PLAIN)
     if len(others := words[texts & ~plain]):
-        tidy = others.astype(str).str.normalize("NFC").str.strip()
+        tidy = others.astype(str).str.normalize("NFC").str.replace(SPACES, " ", regex=True).str.strip()
         if (tidy != others).any():
             words[others.index] = tidy.where(tidy != "", None)
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
@@ -204,5 +205,7 @@ def _plain(column: Any) -> Any:
             return pd.Series(column.to_numpy(dtype=np.float64, na_value=np.nan), column.index)
         return pd.Series(column.to_numpy(), column.index).infer_objects()
     if kind in ("date", "datetime", "datetime64"):
+        if kind == "datetime":  # perhaps of several time zones
+            column = column.map(lambda time: time.replace(tzinfo=None), na_action="ignore")
         return pd.to_datetime(column.astype(object))
     return column.astype(object).infer_objects() if kind == "string" else column

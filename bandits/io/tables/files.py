@@ -7,17 +7,20 @@ table.remarks    # what was assumed, a sentence each
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter, in_one_line
-from .columns import cleaned, with_plain_types
+from ._labels import labels_of
+from .columns import cleaned, is_number, is_words, with_plain_types
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
-from .layout import numbers_rows, unique, without_foot
-from .size import check_size
-from .table import Table
+from .layout import numbers_rows, only_rows, rows_of_data, unique
+from .size import check_size, out_of_memory
+from .table import Table, as_text
 
 __all__ = ["content_of", "is_file", "read_table", "with_digest"]
 
@@ -54,6 +57,19 @@ def content_of(path: str) -> bytes:
         raise BadParameter(f"cannot read {path}: {error.strerror or error}") from error
     except ValueError as error:
         raise BadParameter(f"cannot read {path}: {error}") from error
+    except MemoryError as error:
+        raise BadParameter(f"cannot read {path}: {out_of_memory()}") from error
+
+
+@contextmanager
+def reading(path: str) -> Iterator[None]:
+    """Turn whatever a parser raises into one line that names the file."""
+    try:
+        yield
+    except MemoryError as error:
+        raise BadParameter(f"cannot read {path}: {out_of_memory()}") from error
+    except Exception as error:
+        raise BadParameter(f"cannot read {path}: {in_one_line(error)}") from error
 
 
 def read_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
@@ -69,9 +85,10 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
     """
     if decimal not in (None, ",", "."):
         raise BadParameter(f"decimal must be ',' or '.', got {decimal!r}")
-    table = (
-        _table("the table", Raw(pandas_frame(data)), decimal) if is_frame(data) else _read(str(data), digest, decimal)
-    )
+    if is_frame(data):
+        table = clean_table("the table", Raw(pandas_frame(data)), decimal)
+    else:
+        table = _read(str(data), digest, decimal)
     if not len(table):
         raise BadParameter(f"{table.name} has no rows below its header")
     return table
@@ -86,28 +103,50 @@ def _read(path: str, digest: str | None, decimal: str | None) -> Table:
         )
     if not content[:1000].strip() and not content.strip():
         raise BadParameter(f"{path} is empty")
-    try:
-        return _table(path, raw_table(unpacked(content), decimal), decimal)
-    except Exception as error:
-        raise BadParameter(f"cannot read {path}: {in_one_line(error)}") from error
+    with reading(path):
+        return clean_table(path, raw_table(unpacked(content), decimal), decimal)
 
 
-def _table(name: str, raw: Raw, decimal: str | None) -> Table:
+def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
     """A clean table from the rows of a file."""
-    frame, head, separator, remarks = raw
+    frame, head = raw.frame, raw.head
     names = [str(column).strip() for column in frame.columns] if head is None else head.names
-    frame = frame.set_axis(unique([*names, *[""] * (frame.shape[1] - len(names))]), axis=1)
-    frame, foot = without_foot(frame)
+    columns = unique([*names, *[""] * (frame.shape[1] - len(names))])
+    rows, foot = rows_of_data(frame)
+    frame = only_rows(frame.set_axis(columns, axis=1), rows)
     empty = [column for column in frame.columns if len(frame) and frame[column].isna().all()]
     if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
         empty.append(frame.columns[0])
-    frame = with_plain_types(frame.drop(columns=empty))
-    frame, written, assumed = cleaned(frame, decimal, separator, typed=head is None)
+    before = with_plain_types(frame.drop(columns=empty))
+    frame, written, assumed = cleaned(before.copy(deep=False), decimal, raw.separator, typed=head is None)
+    labels: dict[str, Callable[[], Any]] = {}
+    for c, column in enumerate(columns):
+        if column in empty or column in written or not is_number(frame[column]):
+            continue
+        if raw.percent is not None and (percent := raw.percent[rows, c] & frame[column].notna()).any():
+            written[column] = _as_percentages(frame[column], percent)
+            labels[column] = written[column].copy
+        elif is_words(before[column]):
+            labels[column] = cache(partial(labels_of, frame[column], before[column]))
+        elif raw.texts is not None and frame[column].dtype != bool:
+            labels[column] = cache(partial(_read_labels, name, frame[column], partial(raw.texts, c), rows))
     return Table(
         name,
         frame,
-        remarks=(*remarks, *(head.remarks if head else ()), *foot, *assumed),
+        remarks=(*raw.remarks, *(head.remarks if head else ()), *foot, *assumed),
         written=written,
         empty=tuple(column for column in empty if column in names),
         named=head is None or head.named,
+        labels=labels,
     )
+
+
+def _read_labels(name: str, numbers: Any, texts: Callable[[], Any], rows: Any) -> Any:
+    with reading(name):
+        return labels_of(numbers, texts()[rows])
+
+
+def _as_percentages(shares: Any, percent: Any) -> Any:
+    """A column of a spreadsheet as texts, 4.2% for 0.042 where ``percent`` is true."""
+    texts = shares.map(as_text, na_action="ignore")
+    return texts.mask(percent, shares.map(lambda share: f"{100 * share:.13g}%"))

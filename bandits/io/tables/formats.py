@@ -10,22 +10,26 @@ import gzip
 import io
 import json
 import lzma
+import re
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ._workbooks import ZIP, Sheet, is_workbook, sheets_of
+from .frames import pandas_frame
 from .layout import Head, head_of, is_empty
 from .logs import frame_of_log, is_arrays
 from .size import check_size
-from .text import frame_of_text, in_utf8, rows_of_text
+from .text import in_utf8, parse_text, rows_of_text
 
 __all__ = ["Raw", "raw_table", "rows_in", "unpacked"]
 
-PACKED: dict[bytes, Any] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
+PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
 PART = 1 << 24  # bytes that are unpacked at once
 CELL = 4  # bytes that a cell takes in text
-BOOKS = b"PK", b"\xd0\xcf\x11\xe0"  # first bytes of a workbook: xlsx or ods, and xls
 SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # files in the archive that a workbook is
+MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*>\s*(<|$))", re.IGNORECASE)
+JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
 
 
 class Raw(NamedTuple):
@@ -35,6 +39,8 @@ class Raw(NamedTuple):
     head: Head | None = None  # what stands above its rows; None if the format names the columns itself
     separator: str = ""  # of its columns, if it is text
     remarks: Sequence[str] = ()
+    texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
+    percent: Any = None  # whether a spreadsheet shows each cell as a percentage
 
 
 def unpacked(content: bytes) -> bytes:
@@ -45,14 +51,14 @@ def unpacked(content: bytes) -> bytes:
     """
     check_size(len(content))
     for mark, opened in PACKED.items():
-        if content.startswith(mark):
+        if re.match(mark, content):
             whole = bytearray()
             with opened(io.BytesIO(content)) as file:
                 while part := file.read(PART):
                     whole += part
                     check_size(len(whole))
             return bytes(whole)
-    if content.startswith(b"PK") and not is_arrays(content):
+    if content.startswith(ZIP) and not is_arrays(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
         if not SPREADSHEET & set(names):
@@ -65,27 +71,20 @@ def unpacked(content: bytes) -> bytes:
 
 def raw_table(content: bytes, decimal: str | None) -> Raw:
     """Read a file that is not packed."""
-    import pandas as pd
-    import pyarrow as pa
-    from pyarrow import parquet
-
     if (log := frame_of_log(content)) is not None:
         return Raw(log[0], remarks=log[1])
-    if content.startswith(b"PAR1"):
-        facts = parquet.read_metadata(pa.BufferReader(content))
-        check_size(facts.num_rows * facts.num_columns * CELL)
-        return Raw(pd.read_parquet(pa.BufferReader(content)))  # Arrow's own file, as in `RunFolder.cells`
-    if content.startswith((b"ARROW1", b"FEA1")):
-        return Raw(pd.read_feather(pa.BufferReader(content)))
-    if content.startswith(BOOKS):
-        return _spreadsheet(content)
+    if (frame := _columnar(content)) is not None:
+        return Raw(pandas_frame(frame))
+    if is_workbook(content):
+        return _first_sheet(content)
     content, encoding = in_utf8(content)
     remarks = [] if encoding is None else [f"read its letters as {encoding}"]
-    if content[:100].lstrip()[:1] == b"<":
+    if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
-    if content[:100].lstrip()[:1] in (b"{", b"["):
+    if JSON.match(content):
         return Raw(_json(content), remarks=remarks)
-    return Raw(*frame_of_text(content, decimal), remarks)
+    frame, head, separator, texts = parse_text(content, decimal)
+    return Raw(frame, head, separator, remarks, texts)
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
@@ -94,35 +93,59 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
     Unlike `raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
     """
     content = unpacked(content)
-    if content.startswith((b"PAR1", b"ARROW1", b"FEA1")):
-        frame = raw_table(content, None).frame
-    elif content.startswith(BOOKS):
-        frame = next((sheet for sheet in _sheets(content).values() if len(sheet)), None)
-    else:
+    if is_workbook(content):
+        frame = next((sheet.cells for sheet in sheets_of(content)[0].values() if len(sheet.cells)), None)
+    elif (frame := _columnar(content)) is None:
         return rows_of_text(in_utf8(content)[0])
     rows = [] if frame is None else frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
 
-def _sheets(content: bytes) -> dict[str, Any]:
-    """The sheets of a workbook, without names of columns."""
+def _columnar(content: bytes) -> Any:
+    """The frame in a file of Parquet or Feather; None for any other, such as text that begins with their letters."""
     import pandas as pd
+    import pyarrow as pa
+    from pyarrow import parquet
 
-    sheets: dict[str, Any] = pd.read_excel(
-        io.BytesIO(content), sheet_name=None, header=None, engine="calamine", keep_default_na=False, na_values=[""]
-    )
-    return sheets
+    if not content.startswith((b"PAR1", b"ARROW1", b"FEA1")) or (b"\0" not in content and b"\n" in content):
+        return None
+    if not content.startswith(b"PAR1"):
+        return pd.read_feather(pa.BufferReader(content))
+    facts = parquet.read_metadata(pa.BufferReader(content))
+    check_size(facts.num_rows * facts.num_columns * CELL)
+    return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
-def _spreadsheet(content: bytes) -> Raw:
-    """The first sheet with a table; notes are no table."""
-    for sheet in _sheets(content).values():
-        sheet = sheet.loc[:, [not sheet[name].map(is_empty).all() for name in sheet.columns]]
-        head = head_of(sheet.iloc[:100].to_numpy(dtype=object).tolist())
-        if head is not None and len(head.names) > 1:
-            frame = sheet.iloc[head.first :].infer_objects()
-            return Raw(frame.set_axis(range(frame.shape[1]), axis=1), head)
-    raise ValueError("no sheet holds a table")
+def raw_sheets(sheets: Mapping[str, Sheet]) -> dict[str, Raw]:
+    """The tables of the sheets that have one; a column of notes is none."""
+    tables = {}
+    for name, (cells, percent) in sheets.items():
+        filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
+        cells = cells.loc[:, filled].dropna(how="all")
+        head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist())
+        if head is None:
+            continue
+        frame = cells.iloc[head.first :].infer_objects().set_axis(range(cells.shape[1]), axis=1)
+        if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
+            continue
+        if percent is not None:
+            tables[name] = Raw(frame, head, percent=percent[frame.index][:, filled])
+        else:
+            doubt = "is read as stored: if its cells are formatted as percentages, save the workbook as xlsx"
+            tables[name] = Raw(frame, head, remarks=[f"column '{c}' {doubt}" for c in head.names if "%" in c])
+    return tables
+
+
+def _first_sheet(content: bytes) -> Raw:
+    """The first visible sheet with a table, of several columns if there is one. A remark names the others."""
+    sheets, hidden = sheets_of(content)
+    tables = raw_sheets(sheets)
+    if not tables:
+        raise ValueError("no sheet holds a table" + (f", unless the hidden '{hidden[0]}': unhide it" if hidden else ""))
+    first = min(tables, key=lambda name: tables[name].frame.shape[1] == 1)
+    others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
+    remarks = [f"read the sheet '{first}', and left out {', '.join(others)}"] if others else []
+    return tables[first]._replace(remarks=[*remarks, *tables[first].remarks])
 
 
 def _json(content: bytes) -> Any:

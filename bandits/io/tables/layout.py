@@ -92,24 +92,35 @@ def unique(names: Sequence[str]) -> list[str]:
 
 def without_foot(frame: Any) -> tuple[Any, list[str]]:
     """A frame without empty rows, and without the totals and notes below it, which the remarks name."""
+    rows, remarks = rows_of_data(frame)
+    return only_rows(frame, rows), remarks
+
+
+def rows_of_data(frame: Any) -> tuple[Any, list[str]]:
+    """Whether each row holds data, and remarks that name the totals and notes below these."""
     filled = frame.notna()
     rows = filled.any(axis=1).to_numpy().copy()
     remarks: list[str] = []
     for r in np.flatnonzero(rows)[:1:-1]:
         cells = [cell for cell in frame.iloc[r].dropna() if not is_empty(cell)]
-        first = str(cells[0]).strip()
+        first = str(cells[0]).strip() if cells else ""
         note = len(cells) == 1 and filled.any().sum() > 2
-        if not note and first.strip(" :").casefold() not in TOTALS:
+        if cells and not note and first.strip(" :").casefold() not in TOTALS:
             break
         rows[r] = False
-        remarks.append(f"left out the line '{shortened(first, 60)}'")
+        remarks += [f"left out the line '{shortened(first, 60)}'"] if cells else []
+    return rows, remarks[::-1]
+
+
+def only_rows(frame: Any, rows: Any) -> Any:
+    """A frame with the rows where ``rows`` is true."""
     if rows.all():
-        return frame.reset_index(drop=True), remarks
+        return frame.reset_index(drop=True)
     frame = frame[rows].reset_index(drop=True)
     for name in frame.columns[frame.dtypes == "float64"]:  # whole numbers, but for the rows that were left out
-        if frame[name].notna().all() and (frame[name] % 1 == 0).all():
+        if (frame[name].abs() <= 2**53).all() and (frame[name] % 1 == 0).all():
             frame[name] = frame[name].astype(np.int64)
-    return frame, remarks[::-1]
+    return frame
 
 
 def numbers_rows(column: Any) -> bool:

@@ -21,3 +21,11 @@ def check_size(size: int) -> None:
             f"reading it needs about {needed / 1e9:.1f} GB of memory, but {available / 1e9:.1f} GB are available: use "
             "fewer rows, or only the columns that you need"
         )
+
+
+def out_of_memory() -> str:
+    """What to say where memory ran out all the same."""
+    return (
+        f"ran out of memory, of which this process may use {memory() / 1e9:.1f} GB: use fewer rows, or only the "
+        "columns that you need"
+    )

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 import unicodedata
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -14,7 +15,7 @@ from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
 from .cells import is_missing, numbers_in
 from .columns import MOST_CHOICES, cleaned, is_lists, is_words
-from .times import times_in
+from .times import time_readings, times_in
 
 __all__ = ["Table", "as_text", "standardised"]
 
@@ -33,6 +34,7 @@ class Table:
         written: Columns of numbers with a unit, as they were written.
         empty: Names of columns without a value; the frame does not have them.
         named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
+        labels: For columns of numbers that were texts, a function that gives them `as_written`. Few are needed.
     """
 
     name: str
@@ -41,6 +43,7 @@ class Table:
     written: Mapping[str, Any] = field(default_factory=dict)
     empty: tuple[str, ...] = ()
     named: bool = True
+    labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -83,8 +86,25 @@ class Table:
         return self.frame[self.find(name)]
 
     def as_written(self, name: str) -> Any:
-        """A column whose cells are names: 10 % stays a text."""
-        return self.written.get(self.find(name), self.column(name))
+        """A column whose cells are labels: 10 %, 007 and 2.10 stay texts."""
+        name = self.find(name)
+        if name in self.written:
+            return self.written[name]
+        return self.labels[name]() if name in self.labels else self.frame[name]
+
+    def rows(self, wanted: Any) -> Table:
+        """The table with only the rows where ``wanted`` is true."""
+        wanted = np.asarray(wanted, dtype=bool)
+
+        def kept(whole: Any) -> Any:
+            return whole[wanted].reset_index(drop=True)
+
+        return replace(
+            self,
+            frame=kept(self.frame),
+            written={name: kept(column) for name, column in self.written.items()},
+            labels={name: partial(lambda read: kept(read()), read) for name, read in self.labels.items()},
+        )
 
     def numbers(
         self, name: str, what: str = "features", *, whole: bool = False, empty: float | None = None
@@ -153,6 +173,13 @@ class Table:
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
+    def time_readings(self, name: str) -> list[Any]:
+        """Every reading of a column as `times`: two for 5/1/2026, which put the same rows on one day."""
+        try:
+            return time_readings(self.column(name))
+        except ValueError as error:
+            raise BadParameter(f"{self.name}: {error}") from error
+
     def choices(self, name: str, what: str) -> tuple[list[Any], IntArray]:
         """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
         column, where = self.as_written(name), f"{self.name}: column '{name}'"
@@ -167,6 +194,9 @@ class Table:
                 "check that it is the right column"
             )
         values = sorted(different.tolist(), key=lambda value: (isinstance(value, str), value))
+        if self.find(name) in self.labels:  # 9 before 010
+            size = dict(zip(different.tolist(), self.column(name).groupby(codes).first(), strict=True))
+            values.sort(key=size.__getitem__)
         number = {value: k for k, value in enumerate(values)}
         return values, np.array([number[value] for value in different.tolist()], dtype=np.int64)[codes]
 
@@ -190,7 +220,7 @@ def standardised(features: FloatArray, name: str) -> FloatArray:
 
 def as_text(cell: Any) -> str:
     """A cell as a name: 3, not 3.0, which pandas makes of it beside an empty cell."""
-    return f"{cell:g}" if isinstance(cell, float) else str(cell)
+    return str(cell).removesuffix(".0") if isinstance(cell, float) else str(cell)
 
 
 def _same(name: Any) -> str:

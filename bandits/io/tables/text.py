@@ -6,8 +6,9 @@ import codecs
 import csv
 import io
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from .layout import MORE_CELLS, Head, head_of
@@ -18,6 +19,8 @@ SAMPLE = 1 << 16  # characters that show how a file is written
 MOST_ROWS = 100  # of this sample
 SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # of equals, the first
 IN_WORDS = "^~: "  # separators that also stand in texts: they must cut every line
+CHUNK = 1 << 21  # cells that are read at once
+OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
 NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
 
 
@@ -52,7 +55,12 @@ def in_utf8(content: bytes) -> tuple[bytes, str | None]:
 
 
 def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
-    """Read a table in UTF-8: a frame whose columns have numbers for names, what stands above it, and the separator.
+    """Read a table in UTF-8: a frame whose columns have numbers for names, what stands above it, and the separator."""
+    return parse_text(content, decimal)[:3]
+
+
+def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Callable[[int], Any] | None]:
+    """What `frame_of_text` gives, and a function that reads the column of a number again, as texts.
 
     Cells are numbers where they can be nothing else. Beside commas, a point is a decimal point.
 
@@ -64,9 +72,9 @@ def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
     hint = re.match(rb"sep=(.)\s*?\r?\n", content)  # a first line for Excel
     content = content[hint.end() :] if hint else content
     if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
-        frame, below, separator = frame_of_text(content[notes.end() :], decimal)
+        frame, below, separator, texts = parse_text(content[notes.end() :], decimal)
         remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
-        return frame, replace(below, remarks=(remark, *below.remarks)), separator
+        return frame, replace(below, remarks=(remark, *below.remarks)), separator, texts
     sample = content[:SAMPLE].decode(errors="ignore")
     lines = list(io.StringIO(sample, newline=""))
     lines = lines[: MOST_ROWS if len(content) <= SAMPLE else min(MOST_ROWS, max(1, len(lines) - 1))]
@@ -74,35 +82,49 @@ def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
     separator = hint[1].decode() if hint else _separator(lines, quote)
     rows, ends = _rows(lines, separator, quote)
     if _are_quoted(rows):
-        return frame_of_text(_without_quotes(content), decimal)
+        return parse_text(_without_quotes(content), decimal)
     head = head_of(rows)
     if head is None:
         raise ValueError("it is empty")
     begin = len("".join(lines[: ends[head.first - 1] if head.first else 0]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
-    file = io.BytesIO(content)
-    file.seek(begin)
-    if not content[begin:].strip():
-        return pd.DataFrame(columns=range(len(head.names))), head, separator
+    if not re.compile(rb"\S").search(content, begin):
+        return pd.DataFrame(columns=range(len(head.names))), head, separator, None
+    read = partial(_read_csv, content, begin, separator, quote, width)
     try:
-        frame = pd.read_csv(
-            file,
-            sep=r"\s+" if separator == " " else separator,
-            header=None,
-            names=list(range(width)),
-            index_col=False,
-            decimal="." if separator == "," and decimal != "," else NO_DECIMAL,
-            quotechar=quote,
-            skipinitialspace=True,
-            keep_default_na=False,
-            na_values=[""],
-            low_memory=False,  # whose parts may differ: 1 here, "1" there
-        )
+        # With low_memory, parts of a column may differ: 1 here, "1" there.
+        frame = read(decimal="." if separator == "," and decimal != "," else NO_DECIMAL, low_memory=False)
     except pd.errors.ParserError as error:
-        raise ValueError(MORE_CELLS) from error
+        if "out of memory" in str(error):
+            raise MemoryError from error
+        raise ValueError(OPEN_QUOTE if "EOF inside string" in str(error) else MORE_CELLS) from error
     if frame.iloc[:, len(head.names) :].select_dtypes("number").notna().any(axis=None):
         raise ValueError(MORE_CELLS)
-    return frame, head, separator
+
+    def texts(c: int) -> Any:
+        with read(dtype={c: str}, chunksize=CHUNK // width + 1, low_memory=False) as parts:
+            return pd.concat([part[c] for part in parts], ignore_index=True)
+
+    return frame, head, separator, texts
+
+
+def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int, **options: Any) -> Any:
+    import pandas as pd
+
+    file = io.BytesIO(content)
+    file.seek(begin)
+    return pd.read_csv(
+        file,
+        sep=r"\s+" if separator == " " else separator,
+        header=None,
+        names=list(range(width)),
+        index_col=False,
+        quotechar=quote,
+        skipinitialspace=True,
+        keep_default_na=False,
+        na_values=[""],
+        **options,
+    )
 
 
 def rows_of_text(content: bytes) -> list[tuple[int, list[str]]]:

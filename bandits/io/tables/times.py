@@ -9,66 +9,96 @@ from typing import Any
 import numpy as np
 
 from ...protocol import FloatArray
+from ._dates import looks_like_date, readings_of
+from .cells import is_missing
 
 __all__ = ["MONTHS", "WEEKDAYS", "clock", "times_in"]
 
-DATE = re.compile(
-    r"""\d{1,4}([-/.])\d{1,2}\1\d{1,4}(\D.*)?  # 2026-03-31T14:30, 31.3.2026, 3/31/26 2:30 PM
-    | \d{1,2}\.?[ -][^\W\d]{3,9}\.?,?[ -]\d{4}(\D.*)?  # 31 Mar 2026
-    | [^\W\d]{3,9}\.?[ ]\d{1,2},?[ ]\d{4}(\D.*)?  # March 31, 2026
-    | \d{1,2}:\d\d(:\d\d(\.\d+)?)?([ ]?[AaPp]\.?[Mm]\.?)?  # 14:30""",
-    re.VERBOSE,
-)
-PARTS = re.compile(r"^(\d{1,2})([-/.])(\d{1,2})\2\d+")  # of a date that does not begin with the year
-OFFSET = r"(?<=\d)\s*(?:Z|UTC|GMT|[+-]\d\d:?\d\d)$"  # visitors live by the clock on their wall
-SAMPLE = 1000
+SAMPLE = 200  # different cells that show whether a column holds dates
 WEEKDAYS = tuple(calendar.day_name)
 MONTHS = tuple(calendar.month_name)[1:]
 SECONDS = 9.5e8, 4.1e9  # from 2000 to 2100, since 1970
+SERIAL = 36_526, 54_789  # from 2000 to 2050, in the days of spreadsheets
 NAMED = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
+DATED = re.compile(
+    r"(^|(?<!per) )(date|datetime|day|week|month|time|timestamp|at|datum|tag|fecha|d[ií]a|data|jour)$|^date "
+)
 
 
 def times_in(column: Any) -> Any:
-    """The times that a column holds, as pandas has them; None if it holds others.
+    """The times that a column holds, by the local clock; None if it holds others.
 
     Raises:
-        ValueError: Nothing tells whether the day or the month comes first.
+        ValueError: Nothing tells whether the day or the month comes first, or a cell among dates is none.
+    """
+    readings = time_readings(column)
+    if len(readings) > 1:
+        cell = column[readings[0].notna() & (readings[0] != readings[1])].iloc[0]
+        raise ValueError(
+            f"column '{column.name}' holds {cell}: is the day first, or the month? Write dates like 2026-03-31"
+        )
+    return readings[0] if readings else None
+
+
+def time_readings(column: Any) -> list[Any]:
+    """Every reading of a column as times, the one with the shortest span first; none if it holds others.
+
+    Raises:
+        ValueError: Most cells are dates, but one is not.
     """
     import pandas as pd
 
     if column.dtype.kind == "M":
-        return column
-    if column.dtype.kind in "iuf" and NAMED.search(str(column.name)) and column.notna().any():
-        units = {"s": 1, "ms": 1000, "us": 1_000_000}
-        fit = [unit for unit, factor in units.items() if column.between(*(factor * end for end in SECONDS)).all()]
-        return pd.to_datetime(column, unit=fit[0]) if fit else None
-    if pd.api.types.infer_dtype(column, skipna=True) != "string":
-        return None
-    codes, cells = pd.factorize(column)
-    if not len(cells) or not all(DATE.fullmatch(cell) for cell in cells[:SAMPLE]):
-        return None
-    texts = pd.Series(cells, dtype=str).str.replace(OFFSET, "", regex=True)
-    form = "ISO8601" if re.match(r"\d{4}-", texts[0]) else "mixed"
-    times = pd.to_datetime(texts, format=form, dayfirst=form == "mixed" and _day_first(column, texts), errors="coerce")
-    if times.isna().any():
-        return None
-    return pd.Series(times.reindex([*range(len(cells)), -1]).to_numpy()[codes], column.index, name=column.name)
+        return [column.dt.tz_localize(None)]
+    if column.dtype.kind in "iuf":
+        times = _of_numbers(column) if column.notna().any() else None
+        return [] if times is None else [times]
+    try:
+        codes, cells = pd.factorize(column)
+    except TypeError:  # lists
+        return []
+    texts = pd.Series(cells).astype(str)  # a spreadsheet may have dates among texts
+    sample = [text for text in texts[:SAMPLE] if not is_missing(text)]
+    if not sample or np.isnat(readings_of(sample)[0]).mean() > 0.5:
+        return []
+    readings = readings_of(texts)
+    blank = texts.str.fullmatch(r"\W*").to_numpy(bool)
+    unread = (k for k in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[k]))
+    if (k := next(unread, None)) is not None:
+        if not all(map(looks_like_date, sample)) and not DATED.search(_words(column.name)):
+            return []
+        raise ValueError(
+            f"column '{column.name}' holds '{texts[k]}' in row {np.argmax(codes == k) + 1}, which is no date like "
+            "the others. Write dates like 2026-03-31"
+        )
+    never = np.datetime64("NaT", "us")
+    rows = [np.append(np.where(blank, never, times), never)[codes] for times in readings]
+    return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())
 
 
-def _day_first(column: Any, texts: Any) -> bool:
-    """Whether 1/2/2026 is in February: a later day of another row tells, and so do points."""
-    parts = texts.str.extract(PARTS).dropna()
-    if parts.empty:
-        return False
-    if (parts[1] == ".").all():
-        return True
-    first, second = parts[0].astype(int), parts[2].astype(int)
-    if (first > 12).any() or (second > 12).any() or (first == second).all():
-        return bool((first > 12).any())
-    raise ValueError(
-        f"column '{column.name}' holds {texts[parts.index[0]]}: is the day first, or the month? Write dates like "
-        "2026-03-31"
-    )
+def _of_numbers(column: Any) -> Any:
+    """Times from 20260501, and, below a name that says so, from Unix times and the serial numbers of spreadsheets."""
+    import pandas as pd
+
+    low, high = float(column.min()), float(column.max())
+    dated = DATED.search(_words(column.name))
+    named = dated or NAMED.search(str(column.name))
+    for form, more in {"%Y%m%d": 1, "%Y%m%d%H": 1e2, "%Y%m%d%H%M": 1e4, "%Y%m%d%H%M%S": 1e6}.items():
+        if 1970e4 * more < low <= high < 2100e4 * more and (named or more == 1) and not (column % 1).any():
+            times = pd.to_datetime(column.dropna().astype(np.int64).astype(str), format=form, errors="coerce")
+            if times.notna().all():
+                return times.reindex(column.index)
+    for unit, factor in {"s": 1, "ms": 1e3, "us": 1e6, "ns": 1e9}.items():
+        if named and SECONDS[0] * factor <= low <= high <= SECONDS[1] * factor:
+            return pd.to_datetime(column, unit=unit)
+    if dated and SERIAL[0] <= low <= high <= SERIAL[1]:
+        return pd.to_datetime(column, unit="D", origin="1899-12-30").dt.round("s")
+    return None
+
+
+def _words(name: Any) -> str:
+    """A name in lower case, with spaces between its words and without what follows in brackets."""
+    return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 
 
 def clock(times: Any) -> dict[str, list[FloatArray]]:

@@ -113,3 +113,14 @@ def test_codes_that_a_file_stores_as_texts_stay_what_they_are(tmp_path):
 def test_a_list_of_texts_is_one_column(tmp_path):
     (tmp_path / "offers").write_text('offer\nA\nbig bundle\nsmall bundle\n"x, y"\n')
     assert read_table(tmp_path / "offers").frame["offer"].tolist() == ["A", "big bundle", "small bundle", "x, y"]
+
+
+@pytest.mark.parametrize("name", ["PK", "PAR1", "FEA1", "ARROW1", "BZh9", "[id]", "{id}", "<id>", "<table>"])
+def test_text_may_begin_like_another_format(tmp_path, name):
+    (tmp_path / "visits").write_text(f"{name},page\n1,A\n2,B\n")
+    assert read_table(tmp_path / "visits").frame.to_dict("list") == {name: [1, 2], "page": ["A", "B"]}
+
+
+def test_an_index_with_a_name_is_a_column_of_parquet(tmp_path):
+    FRAME.set_index(["visitor", "page"]).to_parquet(tmp_path / "visits")
+    pd.testing.assert_frame_equal(read_table(tmp_path / "visits").frame, FRAME, check_dtype=False)

@@ -64,3 +64,54 @@ def test_a_clock_has_no_end():
     midnight, later, earlier, noon = np.stack(features["hour"], axis=1)
     assert np.linalg.norm(later - midnight) == pytest.approx(np.linalg.norm(earlier - midnight))
     assert np.linalg.norm(noon - midnight) == 2
+
+
+DAYS = pd.date_range("2026-03-10", periods=30)
+
+
+@pytest.mark.parametrize(
+    "form",
+    ["%d-%m-%Y", "%m-%d-%Y", "%Y%m%d", "%d-%b-%y", "%d%b%Y", "%d/%m/%y", "%y/%m/%d", "%d. %m. %Y", "%A, %B %d, %Y",
+     "%a %d %b %Y", "%Y-%b-%d", "%Y年%m月%d日", "%G-W%V-%u", "%m.%d.%Y"],
+)  # fmt: skip
+def test_dates_are_read_in_every_usual_spelling(form):
+    assert times([day.strftime(form) for day in DAYS]).tolist() == DAYS.tolist()
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["2026-05-21T14:30:00Z", "2026-05-21 14:30:00.000+02", "2026-05-21 14:30 CEST", "21-05-2026 14:30 -0700",
+     "2026-05-21T14:30+02:00[Europe/Berlin]", "Thu May 21 2026 14:30:00 GMT+0200 (Central European Summer Time)",
+     "Thu, 21 May 2026 14:30:00 GMT", "Thu May 21 14:30:00 UTC 2026", "21/May/2026:14:30:00 +0200", "20260521T143000Z",
+     "May 21st, 2026 at 2:30 p.m.", "21. Mai 2026, 14:30 Uhr", "21 de mayo de 2026 14:30",
+     "2026-05-21 14:30 Asia/Tokyo", 202605211430, 46163 + 14.5 / 24, pd.Timestamp("2026-05-21 14:30", tz="Asia/Tokyo")],
+)  # fmt: skip
+def test_a_time_is_what_the_local_clock_showed(text):
+    parsed = times([text, None], "date")
+    assert parsed[0] == pd.Timestamp("2026-05-21 14:30") and pd.isna(parsed[1])
+
+
+def test_numbers_are_dates_by_their_digits_or_their_name():
+    assert times([20260501, 20260502], "x").tolist() == list(pd.date_range("2026-05-01", periods=2))
+    assert times([20260501, 20260541], "x") is None
+    assert times([46143, 46144], "Day").tolist() == list(pd.date_range("2026-05-01", periods=2))
+    assert times([46143, 46144], "visitors_per_day") is None
+
+
+@pytest.mark.parametrize("words", [["1.2.10", "1.2.11", "1.3.0"], ["18-24", "25-34"], ["May", "June"], ["A 1", "B 2"]])
+def test_labels_are_no_dates(words):
+    assert times(words) is None
+
+
+def test_both_readings_of_an_ambiguous_date_are_offered():
+    readings = Table("visits.csv", pd.DataFrame({"when": ["5/1/2026", "5/2/2026"]})).time_readings("when")
+    assert [reading.dt.strftime("%b %d").tolist() for reading in readings] == [
+        ["May 01", "May 02"],
+        ["Jan 05", "Feb 05"],
+    ]
+
+
+@pytest.mark.parametrize("cell", ["2026-02-30", "soon", "2026-03-01 25:00"])
+def test_a_cell_among_dates_that_is_none_is_named(cell):
+    with pytest.raises(ValueError, match=f"'when' holds '{cell}' in row 4"):
+        times(["2026-02-27", "n/a", "2026-02-28", cell])
