@@ -116,7 +116,7 @@ def _written_bound(bound: Bound) -> dict[str, Any]:
 
 def _labels(specs: Sequence[Spec]) -> list[str]:
     """A label for each; where the short ones would not tell two apart, all of them in full."""
-    distinct = {(spec.name, json.dumps(spec.parameters)): spec for spec in specs}
+    distinct = {(spec.name, json.dumps(spec.declared)): spec for spec in specs}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
     return [spec.label if short else spec.full_label for spec in specs]
 

@@ -89,18 +89,25 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     return places.fill(player)
 
 
-def copies_of(learner: Spec, problem: Problem, streams: Any, n: int, **options: Any) -> Copies:
+def copies_of(learner: Spec | str, problem: Problem, streams: Any, n: int, **options: Any) -> Copies:
     """Construct n copies of a single-learner agent in each replication; `Copies` has the options.
 
     Raises:
         UnsupportedProblem: The agent cannot play as one learner of this problem.
     """
-    if lookup("agent", learner.name).abilities.plays_population:
+    learner = Spec("agent", learner, {}) if isinstance(learner, str) else learner
+    can = lookup("agent", learner.name).abilities
+    if can.plays_population:
         raise UnsupportedProblem(f"learner must be a single-learner agent, such as imed, got {learner.label}")
     if learner.gives_answers:
         raise UnsupportedProblem(
             f"agent {learner.label}: does best-arm identification and stops, but the learners of a multi-agent "
             "environment play until the horizon: use a regret minimiser, such as imed"
+        )
+    if options.get("active") is not None and not can.leaves_out_arms:
+        raise UnsupportedProblem(
+            f"learner {learner.label} cannot be restricted to an active set: use an agent that supports sleeping arms "
+            "(leaves_out_arms), such as imed, kl_ucb or thompson_beta"
         )
     return Copies(partial(_build_learner, learner), problem, streams, n, **options)
 

@@ -74,4 +74,11 @@ def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agen
     """Whether a pair has, of the parameters that change together in each joint sweep, the values of one row."""
     specs = {environment.name: environment, agent.name: agent}
     values = {f"{name}.{part}": written(value) for name, spec in specs.items() for part, value in spec.given.items()}
-    return all(any(all(values.get(t, value) == value for t, value in row.items()) for row in rows) for rows in tied)
+
+    def has(target: str, value: Any) -> bool:
+        name, _, part = target.partition(".")
+        if target in values and isinstance(inner := specs[name].given[part], Spec):  # the row may have it as text
+            return bool(specs[name].with_parameters(**{part: value}).given[part] == inner)
+        return bool(values.get(target, value) == value)
+
+    return all(any(all(has(*item) for item in row.items()) for row in rows) for rows in tied)

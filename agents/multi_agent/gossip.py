@@ -1,0 +1,121 @@
+"""Gossip around any single-learner agent: each learner plays a few arms, and adds those that others recommend.
+
+Learner i runs its own copy of ``learner``, for which all arms outside its active set are sleeping arms:
+
+    active[i] = sticky set of i
+    in round t:
+        play an arm of active[i], as the copy chooses, and let the copy learn from its reward
+        at the end of a phase: ask one partner j for the arm that j has played most, and add it to active[i]
+
+The first phase ends in round ``first_phase``. If one ends in round t, the next ends in round ``ceil(growth t)``, so a
+learner gets about ``log(T / first_phase) / log(growth)`` messages of one arm each. The saving comes from the arms that
+a learner never tries: only those that are some learner's favourite spread.
+
+Provenance: this project's construction, without a proof. Sticky sets and recommendations are those of GosInE [1].
+Unlike there, phases grow geometrically, plays are counted over the whole run, and no arm leaves an active set.
+
+References:
+    [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent
+        Bandits", AISTATS 2020.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+
+from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, IntArray, Problem
+from bandits.registry import register_agent
+from bandits.simulation.pairing import copies_of
+from bandits.simulation.specs import Spec
+
+from .._checks import check_positive, check_within
+from ._population import BoolArray, required
+from ._sticky import Sticky, active_lists, miss_probability
+
+__all__ = ["GossipWrapper"]
+
+
+@kernel
+def count_pulls(pulls: IntArray, action: IntArray) -> None:
+    """Add the arms played, (N, B), to the counts (K, N, B)."""
+    for i in range(action.shape[0]):
+        for b in range(action.shape[1]):
+            pulls[unsigned(action[i, b]), i, b] += 1
+
+
+@register_agent("gossip", source="this project; after Chawla, Sankararaman, Ganesh and Shakkottai (2020)")
+class GossipWrapper:
+    """Gossip with any agent as the learner: it plays its sticky arms and the arms that partners have recommended.
+
+    Args:
+        learner: The agent that each learner runs, by name or as ``agent(...)``. It must support sleeping arms.
+        first_phase: Round of the first request.
+        growth: Ratio of the rounds of consecutive requests, above 1.
+        sticky: Assignment of sticky sets, the arms that a learner begins with: "oracle" (covers every bandit),
+            "random", or "global" (does not cover every bandit).
+        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
+        gamma: Largest probability that "random" sets miss a bandit's best arm.
+
+    Attributes:
+        active: The active sets, bool (K, N, B).
+        pulls: How often each learner has played each arm, (K, N, B).
+        remarks: Warnings that are shown before the run.
+    """
+
+    plays_population = True
+    uses_horizon = True  # only for a learner that declares it, too
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        learner: Spec | str = "imed",
+        first_phase: int = 30,
+        growth: float = 1.05,
+        sticky: Sticky = "oracle",
+        sticky_size: int | None = None,
+        gamma: float = 0.05,
+    ) -> None:
+        check_positive("first_phase", first_phase, "rounds count from 1")
+        check_within("growth", growth, "(1, 1000]", "phases must grow")
+        self.network, design = required(problem.network, "network"), required(problem.design, "design")
+        n_arms, n_learners = problem.n_arms, design.rank.size
+        lists, size = active_lists(design, streams, n_arms, sticky, sticky_size, gamma, dynamic=0)
+        self.active = np.zeros((n_arms, n_learners, streams.size), dtype=np.bool_)
+        np.put_along_axis(self.active, np.atleast_3d(lists).swapaxes(0, 1), True, axis=0)
+        self.pulls = np.zeros(self.active.shape, dtype=np.int64)
+        self.learners = copies_of(learner, problem, streams, n_learners, active=self.active)
+        self._phase_end, self._growth = first_phase, growth
+        self._arms = np.arange(n_arms)[:, None, None]
+        self._sticky = self.active | (sticky == "random")  # how likely random sets are to cover is remarked instead
+        miss = miss_probability(design, n_arms, size)
+        warning = f"random sticky sets of {size} arms miss some bandit's best arm with probability at most {miss:.6g}"
+        self.remarks = [warning] if sticky == "random" else []
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        return self.learners.act(t, context)
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Learn; at the end of a phase, ask a partner for its most played arm; add the arms that arrive."""
+        self.learners.update(t, action, feedback)
+        count_pulls(self.pulls, action)
+        if t == self._phase_end:
+            self.network.pull(t, offers=self.pulls.argmax(axis=0))
+            self._phase_end = math.ceil(self._growth * t)
+        for message in self.network.arrivals(t):
+            self.active |= self._arms == message.arm
+            self.learners.restrict(self.active)
+
+    def holds(self, arm: IntArray) -> BoolArray:
+        """Whether the arm named for each learner, (N,), is in its active set: shape (N, B)."""
+        return self.learners.holds(arm)
+
+    def keeps(self, arm: IntArray) -> BoolArray:
+        """Whether that arm is in its sticky set: shape (N, B)."""
+        return self._sticky[arm, np.arange(arm.size)]
