@@ -6,7 +6,7 @@ from typing import Any
 
 import numpy as np
 
-__all__ = ["labels_of"]
+__all__ = ["SPELT_BY_NUMBER", "labels_of"]
 
 # What a number spells again. pandas writes 7 as 7.0 beside an empty cell.
 SPELT_BY_NUMBER = r"-?(?:0|[1-9][0-9]{0,14})(?:\.[0-9]*[1-9]|\.0+)?"

@@ -8,13 +8,13 @@ from __future__ import annotations
 import bz2
 import gzip
 import io
-import json
 import lzma
 import re
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ._json import frame_of_json
 from ._workbooks import ZIP, Sheet, is_workbook, sheets_of
 from .frames import pandas_frame
 from .layout import Head, head_of, is_empty
@@ -71,18 +71,21 @@ def unpacked(content: bytes) -> bytes:
 
 def raw_table(content: bytes, decimal: str | None) -> Raw:
     """Read a file that is not packed."""
-    if (log := frame_of_log(content)) is not None:
-        return Raw(log[0], remarks=log[1])
+    if is_arrays(content) and (log := frame_of_log(content)) is not None:
+        return Raw(log[0])
     if (frame := _columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
         return _first_sheet(content)
     content, encoding = in_utf8(content)
     remarks = [] if encoding is None else [f"read its letters as {encoding}"]
+    if (log := frame_of_log(content)) is not None:
+        return Raw(log[0], remarks=[*remarks, *log[1]])
     if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
-        return Raw(_json(content), remarks=remarks)
+        frame, left_out = frame_of_json(content)
+        return Raw(frame, remarks=[*remarks, *left_out])
     frame, head, separator, texts = parse_text(content, decimal)
     return Raw(frame, head, separator, remarks, texts)
 
@@ -146,24 +149,3 @@ def _first_sheet(content: bytes) -> Raw:
     others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
     remarks = [f"read the sheet '{first}', and left out {', '.join(others)}"] if others else []
     return tables[first]._replace(remarks=[*remarks, *tables[first].remarks])
-
-
-def _json(content: bytes) -> Any:
-    """Records, alone or in a list or a line each, or columns."""
-    import pandas as pd
-    from pyarrow import ArrowInvalid, BufferReader
-    from pyarrow.json import read_json
-
-    try:
-        data = json.loads(content)
-    except json.JSONDecodeError as error:
-        if error.msg != "Extra data":
-            raise
-        try:  # a record in each line
-            return read_json(BufferReader(content)).flatten().to_pandas()
-        except ArrowInvalid:  # with words among numbers
-            data = [json.loads(line) for line in content.splitlines() if line.strip()]
-    if isinstance(data, dict):  # the table may stand beside facts about it
-        lists = (part for part in data.values() if isinstance(part, list) and part)
-        data = next((part for part in lists if isinstance(part[0], dict)), data)
-    return pd.json_normalize(data) if isinstance(data, list) else pd.DataFrame(data)

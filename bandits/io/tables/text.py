@@ -1,8 +1,7 @@
-"""Delimited text files, with detection of the separator and the encoding."""
+"""Delimited text files, with detection of the separator."""
 
 from __future__ import annotations
 
-import codecs
 import csv
 import io
 import re
@@ -11,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ._encodings import in_utf8
 from .layout import MORE_CELLS, Head, head_of
 
 __all__ = ["frame_of_text", "in_utf8", "rows_of_text"]
@@ -22,36 +22,6 @@ IN_WORDS = "^~: "  # separators that also stand in texts: they must cut every li
 CHUNK = 1 << 21  # cells that are read at once
 OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
 NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
-
-
-def in_utf8(content: bytes) -> tuple[bytes, str | None]:
-    """The same text in UTF-8 without a mark at the beginning, and the encoding that it had if that was a guess.
-
-    Raises:
-        ValueError: It is no text.
-    """
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return content.decode("utf-16").encode(), None
-    content = content.removeprefix(codecs.BOM_UTF8)
-    if content.isascii() and b"\0" not in content[:SAMPLE]:
-        return content, None
-    try:
-        decoder = codecs.getincrementaldecoder("utf-8")()
-        for begin in range(0, len(content), 1 << 20):
-            decoder.decode(content[begin : begin + (1 << 20)])
-        if b"\0" not in content[:SAMPLE]:
-            return content, None
-    except UnicodeDecodeError:
-        pass
-    import chardet
-
-    usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
-    guess = chardet.detect(content, encoding_era=usual)
-    if (encoding := guess["encoding"]) is None:
-        raise ValueError(
-            f"its format ({guess['mime_type']}) is not supported: give text, a spreadsheet, JSON, Parquet or Feather"
-        )
-    return content.decode(encoding, errors="replace").encode(), encoding
 
 
 def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:

@@ -124,3 +124,13 @@ def test_text_may_begin_like_another_format(tmp_path, name):
 def test_an_index_with_a_name_is_a_column_of_parquet(tmp_path):
     FRAME.set_index(["visitor", "page"]).to_parquet(tmp_path / "visits")
     pd.testing.assert_frame_equal(read_table(tmp_path / "visits").frame, FRAME, check_dtype=False)
+
+
+def test_times_in_lines_of_json_keep_their_local_clock(tmp_path):
+    (tmp_path / "visits").write_text('{"page": "A", "seen": {"at": "2026-05-01T23:30:00-07:00"}}\n' * 2)
+    assert read_table(tmp_path / "visits").times("seen.at")[0] == datetime.datetime(2026, 5, 1, 23, 30)
+
+
+def test_other_lists_of_json_are_named(tmp_path):
+    (tmp_path / "visits").write_text(json.dumps({"A": RECORDS, "B": RECORDS}))
+    assert read_table(tmp_path / "visits").remarks == ("read the list 'A', and left out 'B'",)

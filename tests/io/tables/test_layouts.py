@@ -105,3 +105,25 @@ def test_what_counts_something_has_no_decimals(tmp_path):
     assert table.numbers("visitors", whole=True).tolist() == [10_000, 10_040]
     with pytest.raises(ValueError, match=r"holds 10\.000, .* --decimal"):
         table.numbers("visitors")
+
+
+@pytest.mark.parametrize(("encoding", "city"), [("cp1252", "Zürich Genève"), ("cp1251", "Москва и Казань")])
+def test_the_encoding_is_judged_by_all_lines(tmp_path, encoding, city):
+    table = table_of(tmp_path, ("city,sold\n" + "London,1\n" * 40_000 + f"{city},2\n").encode(encoding))
+    assert table.frame["city"].iloc[-1] == city
+
+
+@pytest.mark.parametrize("old", [1, 5])
+def test_files_of_two_encodings_that_were_joined_have_the_same_words(tmp_path, old):
+    lines = [f"Zürich Genève,{k}\n".encode("cp1252" if k < old else "utf-8") for k in range(6)]
+    table = table_of(tmp_path, b"".join([b"city,sold\n", *lines]))
+    assert set(table.frame["city"]) == {"Zürich Genève"}
+    assert "UTF-8, and as " in table.remarks[0]
+
+
+@pytest.mark.parametrize(
+    ("end", "message"), [("dan,B,1\0\0\x002\n", "line 205 has a zero byte"), ('"dan,B,1\n', "quotation mark")]
+)
+def test_damage_at_the_end_is_named(tmp_path, end, message):
+    with pytest.raises(ValueError, match=message):
+        table_of(tmp_path, PLAIN + "ann,A,1\n" * 200 + end)

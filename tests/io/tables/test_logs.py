@@ -8,7 +8,7 @@ import json
 import numpy as np
 import pytest
 
-from bandits.io.tables.logs import frame_of_log
+from bandits.io.tables.logs import frame_of_feedback, frame_of_log
 
 
 def read(text: str):
@@ -27,7 +27,8 @@ def test_text_of_vowpal_wabbit_has_a_line_for_each_visitor():
         "propensity": [0.4, 0.2, 0.3],
         "a": [1, 0, 0],
         "c": [1, 0, 0],
-        "b": [0, 1, 1],
+        "b": [0, 1, 0],
+        "user.b": [0, 0, 1],
         "age": [0, 30, 0],
         "city": ["", "", "paris"],
     }
@@ -46,17 +47,19 @@ def test_text_of_vowpal_wabbit_may_have_a_line_for_each_arm():
         "propensity": [0.8, 0.3],
         "user": ["Tom", "Anna"],
     }
-    assert ["2 of 3 visitors" in remark for remark in remarks] == [True]
+    assert remarks[0] == "left out 1 event without a label"
+    assert ["2 of 3 visitors" in remark for remark in remarks[1:]] == [True]
 
 
-def test_json_of_vowpal_wabbit_is_read_without_visitors_who_saw_something_else():
+def test_json_of_vowpal_wabbit_is_read_without_events_that_it_would_not_learn_from():
     def event(index: int, cost: float, **more):
         arms = [{"_tag": name, "i": {"constant": 1, "id": name}} for name in ("latte", "mocha")]
         shown = {"_label_cost": cost, "_label_probability": 0.25, "_label_Action": index + 1, "_labelIndex": index}
         return json.dumps(shown | {"c": {"From": [{"weather": "sunny", "age": 30}], "_multi": arms}} | more)
 
-    lines = [event(0, -1.0), event(1, -0.0), event(1, 0, o=[{"ActionTaken": False}]), '{"RewardValue": 1}']
-    columns, _ = read("\n".join(lines))
+    lines = [event(0, -1.0, o=[{"v": 1, "ActionTaken": False}]), event(1, -0.0), event(1, 0, _skipLearn=True)]
+    columns, remarks = read("\n".join([*lines, '{"RewardValue": 1}']))
+    assert [remark[:16] for remark in remarks] == ["left out 1 event"] * 2
     assert columns == {
         "action": ["latte", "mocha"],
         "reward": [1, 0],
@@ -113,3 +116,10 @@ def test_costs_of_0_and_1_are_clicks_the_other_way_round():
 )
 def test_tables_are_not_taken_for_logs_of_other_programs(text):
     assert frame_of_log(text.encode()) is None
+
+
+def test_positions_of_obp_are_a_column():
+    feedback = {"action": [1, 0], "reward": [0, 1], "pscore": [0.5, 0.5], "position": [0, 2], "context": [3.0, 4.0]}
+    assert frame_of_feedback(feedback)[["position", "context 0"]].to_numpy().tolist() == [[0, 3], [2, 4]]
+    with pytest.raises(ValueError, match=r"position has the shape \(3,\)"):
+        frame_of_feedback(feedback | {"position": [0, 1, 2]})
