@@ -47,6 +47,8 @@ __all__ = [
     "SupportsRoundKernels",
     "SupportsSampleComplexity",
     "SupportsStateSize",
+    "SupportsUpperBound",
+    "SupportsUpperBoundOf",
     "SupportsWatch",
 ]
 
@@ -152,6 +154,14 @@ class SupportsActiveSets(Protocol):
     @abstractmethod
     def keeps(self, arm: IntArray) -> NDArray[np.bool_]:
         """Whether that arm is in its sticky set, which it never drops: bool (N, B)."""
+
+
+class SupportsUpperBound(Protocol):
+    """Inspection: a multi-agent algorithm with a guarantee, which figures of `collaborative` draw."""
+
+    @abstractmethod
+    def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
+        """Each learner's regret per ln T in the limit, at most, (N,), from the gaps (N, K) of its bandit; or None."""
 
 
 # --- agents and environments: speed
@@ -301,6 +311,14 @@ class SupportsMoreBounds(Protocol):
     @abstractmethod
     def more_bounds(self) -> Sequence[Bound]:
         """The bounds beside that of ``bound``."""
+
+
+class SupportsUpperBoundOf(Protocol):
+    """Upper bounds: an environment that evaluates an agent's guarantee on its instance."""
+
+    @abstractmethod
+    def upper_bound_of(self, agent: Any) -> float | None:
+        """The constant of ``regret <= constant * ln T`` in the limit; None if no guarantee applies."""
 
 
 class SupportsSampleComplexity(Protocol):

@@ -10,8 +10,9 @@ import math
 import numpy as np
 
 from bandits import Streams, agent, environment
+from bandits.agents.multi_agent._phases import Phased
 from bandits.errors import UnsupportedProblem
-from bandits.registry import entries
+from bandits.registry import entries, lookup
 from bandits.simulation.experiment import Cell
 from bandits.simulation.specs import Spec
 
@@ -28,9 +29,9 @@ def build(env_spec: Spec, spec: Spec, size: int = SIZE):
 
 
 def talks(name: str) -> bool:
-    """Whether it plays a population whose learners have a network; others are for players who only collide."""
+    """Whether it plays several bandits over a network; others are for players who collide, or average rewards."""
     try:
-        build(ONE, agent(name))
+        build(TWO, agent(name))
     except UnsupportedProblem:
         return False
     return True
@@ -39,9 +40,9 @@ def talks(name: str) -> bool:
 POPULATION_AGENTS = [
     entry.name for entry in entries("agent") if getattr(entry.target, "plays_population", False) and talks(entry.name)
 ]
-CENTRALISED = ["centralised_ucb", "full_sharing"]
+CENTRALISED = ["centralised", "centralised_ucb", "full_sharing"]
 DECENTRALISED = [name for name in POPULATION_AGENTS if name not in CENTRALISED]
-GOSSIP = [name for name in DECENTRALISED if name != "isolated_ucb"]
+GOSSIP = [name for name in DECENTRALISED if issubclass(lookup("agent", name).target, Phased)]  # UCB in slots
 
 
 def play(env, player, horizon: int = HORIZON, change=lambda t, reward: None):

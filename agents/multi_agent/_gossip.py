@@ -1,4 +1,4 @@
-"""Base of gossip agents: phases, arm recommendations, and updates of each learner's active set.
+"""Base of the GosInE agents: arm recommendations, which are inserted into slots and eliminated from them.
 
 A learner's active set is a list that has S sticky slots and then dynamic ones. During a phase every learner plays UCB
 on its list. At the end of phase j, round ``ceil(j^beta)``, it recommends the arm that it played most in the phase,
@@ -8,33 +8,18 @@ later slot unless the list has that arm already. Statistics of an arm that leave
 
 from __future__ import annotations
 
-import math
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.network import Messages
 from bandits.numerics.kernels import HUGE, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 
-from ._population import ActiveArms, required
-from ._sticky import Sticky, active_lists, miss_probability
+from ._phases import BoolArray, Phased
 
-__all__ = ["Gossip", "phase_end"]
-
-BoolArray = NDArray[np.bool_]
-
-
-NEVER = 2**40  # later than the last round of any horizon
-
-
-def phase_end(phase: int, beta: float) -> int:
-    """Last round of a phase, ``ceil(phase^beta)`` or NEVER; a power that is whole up to rounding counts as whole."""
-    if beta * math.log2(phase) >= 40.0:
-        return NEVER
-    return math.ceil(math.pow(phase, beta) * (1.0 - 1e-12))
+__all__ = ["Gossip"]
 
 
 class Slots(NamedTuple):
@@ -103,74 +88,20 @@ def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: Float
             slots.width[i, slot, b] = 1.0 / np.sqrt(n) if n > 0.0 else HUGE
 
 
-class Gossip(ActiveArms):
-    """Every learner plays UCB on a small active set of arms, which gossip updates at the end of each phase.
-
-    Args:
-        alpha: Exploration constant; the guarantee needs more than 3.
-        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
-        sticky: Assignment of sticky sets, the arms that a learner never drops: "oracle" (covers every bandit),
-            "random", or "global" (does not cover every bandit).
-        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
-        gamma: Largest probability that "random" sets miss a bandit's best arm.
+class Gossip(Phased):
+    """Every learner plays UCB on its sticky arms and on a fixed number of recommended ones.
 
     Attributes:
-        n_sticky: Slots that never change, S.
-        n_dynamic: Slots that gossip fills.
         offers: What each learner recommends, the arm it played most in its last completed phase, shape (N, B).
-        remarks: Warnings that are shown before the run.
     """
 
-    n_dynamic = 2
-
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        alpha: float = 4.0,
-        beta: float = 3.0,
-        sticky: Sticky = "oracle",
-        sticky_size: int | None = None,
-        gamma: float = 0.05,
-    ) -> None:
-        if not 1 < beta < math.inf:
-            raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
-        design = required(problem.design, "design")
-        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, sticky_size, gamma, self.n_dynamic)
-        super().__init__(problem, streams, arms, alpha=alpha)
-        self.beta, self.network = beta, required(problem.network, "network")
-        self._bandit = problem.bandit  # None for agents that do not know who shares theirs
-        self.remarks: list[str] = []
-        if sticky == "random":
-            miss = miss_probability(design, problem.n_arms, self.n_sticky)
-            self.remarks.append(
-                f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
-                f"with probability at most {miss:.6g}"
-            )
-        self._random_sets = sticky == "random"
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
         self._before = np.zeros_like(self.pulls)
-        stored = (arms.shape[0], problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
+        stored = (len(self.arms), problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
         self._stored_pulls, self._stored_sum = np.zeros(stored), np.zeros(stored)
         self.offers = self.arms[:, 0].copy()
         self._everyone = np.ones(self.offers.shape, dtype=np.bool_)
-        self._phase = 1
-        self._phase_end = phase_end(1, beta)
-
-    @property
-    def has_dynamic(self) -> bool:
-        """Whether lists have slots that change; else they hold all arms and gossip changes nothing."""
-        return self.n_sticky < int(self.arms.shape[1])
-
-    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Absorb one round; at the end of a phase, ask; hear what arrives."""
-        super().update(t, action, feedback)
-        if t == self._phase_end:
-            self.finish_phase(t)
-            self._phase += 1
-            self._phase_end = phase_end(self._phase, self.beta)
-        for messages in self.network.arrivals(t):
-            self.hear(t, messages)
 
     def finish_phase(self, t: int) -> None:
         """Recommend, keep the winner, begin to count anew, and ask a partner, of the same bandit if that is known."""
@@ -193,12 +124,12 @@ class Gossip(ActiveArms):
         if self.has_dynamic:
             adopt(news, slot, self._stored_pulls, self._stored_sum, self._slots())
 
-    def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its sticky set for certain: shape (N, B)."""
-        if self._random_sets:
-            return np.ones(self.offers.shape, dtype=np.bool_)  # how likely that is, is remarked instead
-        sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
-        return sticks
+    def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
+        """The best arms of the partners' bandits; and any arm can stay in a slot that the own best arm leaves free."""
+        return self._recommended(best), self.n_dynamic - ~(best & sticky).any(axis=1)
+
+    def _recommended(self, best: BoolArray) -> BoolArray:
+        return best if self._bandit is not None else np.broadcast_to(best.any(axis=0), best.shape)
 
     def _slots(self) -> Slots:
         return Slots(self.pulls, self._before, self.reward_sum, self.width, self.arms)

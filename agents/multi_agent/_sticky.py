@@ -21,14 +21,18 @@ from bandits.protocol import IntArray
 
 from .._checks import check_within
 
-__all__ = ["Sticky", "active_lists", "miss_probability", "sticky_size"]
+__all__ = ["Sticky", "active_lists", "miss_probability", "sticky_size_of"]
 
 Sticky = Literal["oracle", "random", "global"]
 
 
-def sticky_size(design: Design, n_arms: int, sticky: Sticky, gamma: float) -> int:
-    """Arms in each sticky set, S."""
+def sticky_size_of(design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float) -> int:
+    """Arms in each sticky set, S: the ``size`` that was given, or as many as ``sticky`` needs."""
     check_within("gamma", gamma, "(0, 1)", "it is a probability of failure")
+    if size is not None:
+        if not 1 <= size <= n_arms:
+            raise ValueError(f"sticky_size must lie in 1..{n_arms}, got {size}")
+        return size
     share = n_arms / (design.rank.size if sticky == "global" else int(design.group_size.min()))
     if sticky == "random":
         share = max(share * math.log(design.n_bandits / gamma), 1.0)
@@ -49,12 +53,7 @@ def active_lists(
         The lists, shape (N, S + dynamic), or (N, S + dynamic, B) where they differ by replication, and S. Where they
         would have more than K arms: all arms in order, all of them sticky.
     """
-    wanted = sticky_size(design, n_arms, sticky, gamma)
-    if size is not None:
-        if not 1 <= size <= n_arms:
-            raise ValueError(f"sticky_size must lie in 1..{n_arms}, got {size}")
-        wanted = size
-    n_learners = design.rank.size
+    wanted, n_learners = sticky_size_of(design, n_arms, sticky, size, gamma), design.rank.size
     if wanted + dynamic > n_arms:
         return np.broadcast_to(np.arange(n_arms, dtype=np.int64), (n_learners, n_arms)), n_arms
     rank = np.arange(n_learners) if sticky == "global" else design.rank

@@ -23,7 +23,8 @@ from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._gossip import Gossip, phase_end
+from ._gossip import Gossip
+from ._phases import phase_end
 
 __all__ = ["GosineAsync"]
 

@@ -12,8 +12,8 @@ S sticky arms and three more: U, L, and B for the recommendations of peers. At t
 
 It aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle arm more.
 
-Provenance: steps 2 to 5 are this project's derivation. They have not been compared with the way in which the algorithm
-of [1] shares arms among peers.
+Provenance: steps 2 to 5 are this project's derivation, and another algorithm than that of [1], which
+`chawla_context_aware` has as recalled.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -33,8 +33,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._gossip import Gossip
+from ._peers import contacts_of, peer_groups
 from ._population import required
 
 __all__ = ["GosineContextAware"]
@@ -69,24 +69,16 @@ class GosineContextAware(Gossip):
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
         design = required(problem.design, "design")
-        most = int(design.group_size.max())
-        check_at_least("r", r, 1, "it is the size of a peer group")
+        self.members, remarks = peer_groups(design, r)
         super().__init__(problem, streams, **shared)
-        fewest = int(design.group_size.min())
-        if r > most:
-            self.remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")
-        elif r > fewest:
-            self.remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
-        self.r = min(r, most)
-        self.members = design.groups(self.r)
+        self.remarks += remarks
+        self.r = self.members.shape[1]
         self._key = streams.agent.key
 
     @property
     def contacts(self) -> NDArray[np.bool_]:
         """Who asks whom beside the gossip: the peers, shape (N, N)."""
-        learner = np.arange(self.members.shape[0])
-        knows: NDArray[np.bool_] = (self.members[:, :, None] == learner[None, None, :]).any(axis=1)
-        return knows
+        return contacts_of(self.members)
 
     def finish_phase(self, t: int) -> None:
         """Recommend, keep the winner, begin to count anew, ask a peer and a partner."""
@@ -104,3 +96,10 @@ class GosineContextAware(Gossip):
         picked = np.empty_like(messages.arm)
         pick_one(self._key, t, self.members, messages.receiver, messages.arm, picked)
         self.take(picked, last - 1)
+
+    def _recommended(self, best: NDArray[np.bool_]) -> NDArray[np.bool_]:
+        """Of all bandits' best arms, those that a learner is in charge of."""
+        size = (self.members >= 0).sum(axis=1, keepdims=True)
+        in_charge = np.take_along_axis(self.members, np.arange(best.shape[1]) % size, axis=1)
+        share: NDArray[np.bool_] = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])
+        return share

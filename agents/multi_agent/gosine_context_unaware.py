@@ -8,11 +8,11 @@ UCB(alpha) on S sticky arms and two more, U and L. At the end of phase j, round 
     3. each learner asks a random partner, whose recommendation replaces L unless the learner has it already.
 
 Once a bandit's best arm reaches one of its learners it wins its phases, becomes U and stays, so that L only cycles
-through the other bandits' best arms. Per learner regret is at most the sum of ``4 alpha / gap`` over the sticky arms
-and the bandits' best arms, times log T, plus a constant for the time the arms take to spread.
+through the other bandits' best arms. Per learner regret is at most the sum of ``4 alpha / gap`` over the sticky arms,
+the bandits' best arms and what stays in U and L, times log T, plus a constant for the time the arms take to spread.
 
-Provenance: this algorithm and its guarantee are this project's derivation. They have not been compared with the details
-of the GosInE-based method that [1] states for this setting.
+Provenance: this algorithm and its guarantee are this project's derivation. `chawla_context_unaware` is the algorithm of
+[1] as recalled: it keeps no second slot.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.

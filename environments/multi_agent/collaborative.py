@@ -1,14 +1,14 @@
-"""Decentralised multi-agent bandits: N learners on M heterogeneous bandits exchange arms by gossip.
+"""Decentralised multi-agent bandits: N learners on M heterogeneous bandits exchange messages over a graph.
 
 All bandits have the same K arms. Learner i plays bandit m(i), and does not know which other learners share it. Its
 reward from arm k is Bernoulli or Gaussian with mean ``means[m(i)][k]``. Rewards are independent over learners and
 rounds, even for two learners that play the same arm of the same bandit. Regret is measured against the best arm of the
 learner's own bandit. The log sums it over learners (group regret), unless it is kept per learner.
 
-A message is the index of one arm. It goes through `problem.network`, which draws each learner's partner from a gossip
-matrix that the learners do not know. A bandit's best arm reaches all its learners only under two conditions. One of
-them must always hold it (coverage). And they must be connected among themselves, because learners of other bandits do
-not keep recommending it.
+Messages go through `problem.network`: an arm from a partner that is drawn from the gossip matrix, or arrays from all
+neighbours. By gossip, a bandit's best arm reaches all its learners only under two conditions. One of them must always
+hold it (coverage). And they must be connected among themselves, because learners of other bandits do not keep
+recommending it.
 
 The reference instance is this project's own. With ``g = 0.6180339887498949``, bandit m has the means
 ``0.8 frac((k + 1) g (m + 1))``, except for 0.95 at its best arm ``m floor(K / M)`` and 0.85 at the next arm.
@@ -96,7 +96,7 @@ def play_round(
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
 class Collaborative(BaseEnvironment):
-    """Decentralised multi-agent bandit: N learners on M bandits recommend arms over a gossip network.
+    """Decentralised multi-agent bandit: N learners on M bandits exchange arms or statistics over a graph.
 
     Args:
         n_learners: Number of learners N, the agents of the multi-agent system.
@@ -112,12 +112,12 @@ class Collaborative(BaseEnvironment):
             with this matrix. From Python, also a networkx graph whose nodes are the learners 0..N-1.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
-        delay: Message delay: rounds from a request to its reply.
-        loss: Message loss: probability that a reply is lost.
-        budget: Communication budget: largest total number of replies that each learner may get.
-        away: Outages [learner, first round, last round], in which a learner keeps playing but neither asks nor replies.
-        splits: Network partitions [first round, last round, n], in which learners below n and the others cannot ask
-            each other.
+        delay: Message delay: rounds until a message arrives.
+        loss: Message loss: probability that a message is lost.
+        budget: Communication budget: largest total number of messages that each learner may get.
+        away: Outages [learner, first round, last round], in which a learner plays on, but neither sends nor receives.
+        splits: Network partitions [first round, last round, n], in which nothing passes between the learners below n
+            and the others.
     """
 
     examples = (
@@ -181,6 +181,7 @@ class Collaborative(BaseEnvironment):
         self.network = Network(
             streams.network, self.gossip, n_arms, delay=delay, loss=loss, budget=budget, away=away, splits=splits
         )
+        self._messages_end = budget is not None or loss == 1
         self.best = np.argmax(self.means, axis=1).astype(np.int64)
         self._gaps = self.means.max(axis=1, keepdims=True) - self.means
         self._gaussian = rewards == "gaussian"
@@ -258,9 +259,15 @@ class Collaborative(BaseEnvironment):
         """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
+        if unreached := self._unreached(agent):
+            lines.append("its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(unreached))
+        return lines
+
+    def _unreached(self, agent: Any) -> list[str]:
+        """For each bandit, the learners that none of its best arms reaches, and why."""
         keeps = method(agent, "keeps")
         if keeps is None:
-            return lines
+            return []
         edges = self.gossip > 0
         if isinstance(contacts := getattr(agent, "contacts", None), np.ndarray) and contacts.shape == edges.shape:
             edges = edges | (contacts != 0)
@@ -278,9 +285,7 @@ class Collaborative(BaseEnvironment):
             missed = np.flatnonzero(~served & (self.bandit == m))
             cause = "no path of gossip" if has_source[missed[0]] else f"nobody keeps arm {self.best[m]}"
             unreached.append(f"bandit {m}: learners {', '.join(map(str, missed))} ({cause})")
-        if unreached:
-            lines.append("its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(unreached))
-        return lines
+        return unreached
 
     def bound(self) -> Bound:
         """Lower bound on the group regret of any policy, even one that pools all rewards and knows who shares a bandit.
@@ -289,7 +294,7 @@ class Collaborative(BaseEnvironment):
 
         Provenance: this project's derivation.
         """
-        return Bound("full-sharing bound (derived)", np.array([self._terms().sum()]))
+        return Bound("lower bound, full cooperation", np.array([self._terms().sum()]))
 
     def more_bounds(self) -> tuple[Bound, ...]:
         """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
@@ -302,7 +307,15 @@ class Collaborative(BaseEnvironment):
         Provenance: this project's derivation.
         """
         constant = self._terms()[:, np.unique(self.best)][self.bandit].sum()
-        return (Bound("bound for arms as tips (derived)", np.array([constant])),)
+        return (Bound("lower bound, context unaware", np.array([constant])),)
+
+    def upper_bound_of(self, agent: Any) -> float | None:
+        """An agent's guarantee on group regret per ln T; None if it has none, or the best arms cannot spread."""
+        of_learners = method(agent, "upper_bound")
+        if of_learners is None or self._messages_end or self._unreached(agent):
+            return None
+        constants = of_learners(self._gaps[self.bandit])
+        return None if constants is None else float(np.sum(constants))
 
     def _terms(self) -> FloatArray:
         """Regret per log T of each bandit's arms, shape (M, K)."""

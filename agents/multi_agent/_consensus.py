@@ -1,0 +1,96 @@
+"""Base of consensus agents: learners average their pulls and sums of rewards with their neighbours.
+
+A table of *statistics* has the shape (N, 2, K, B): for each learner, the pulls and the sum of rewards of every arm.
+Mixing keeps their sum over learners, so that a well-mixed count n of one of N learners stands for N n samples.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from bandits.errors import UnsupportedProblem
+from bandits.network import Design
+from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+
+from .._checks import check_at_least
+from .._policy import Family
+from ._population import required, reward_width
+
+__all__ = ["Consensus", "add_rewards"]
+
+
+@kernel
+def add_rewards(statistics: FloatArray, action: IntArray, reward: FloatArray) -> None:
+    """Add each learner's pull and reward, both (N, B), to its statistics."""
+    for i in range(action.shape[0]):
+        for b in range(action.shape[1]):
+            statistics[i, 0, unsigned(action[i, b]), b] += 1.0
+            statistics[i, 1, unsigned(action[i, b]), b] += reward[i, b]
+
+
+class Consensus(Family):
+    """Running consensus: after each round, every learner adds its pull and reward to its statistics, and mixes them.
+
+    Args:
+        r: Size of the groups of peers, who know that they share a bandit, and mix only with each other. Default: all
+            learners if there is one bandit, else ``peers`` of the environment.
+
+    Attributes:
+        statistics: Pulls and sums of rewards, shape (N, 2, K, B).
+        n: Number of learners that each one averages with, including itself, shape (N, 1, 1).
+        sd: Standard deviation of Gaussian rewards, or half the width of bounded ones.
+        remarks: Warnings that are shown before the run.
+    """
+
+    plays_population = True
+
+    def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
+        check_at_least("r", r, 1, "it is the size of a peer group")
+        members = _peers(required(problem.design, "design"), r)
+        self.mixer = required(problem.network, "network").mixer(members)
+        self.n = self.mixer.size[:, None, None].astype(np.float64)
+        self.sd = reward_width(problem) / 2.0
+        self.statistics = np.zeros((len(members), 2, problem.n_arms, streams.size))
+        peers = (members >= 0).sum(axis=1)
+        self.remarks = [
+            f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {peers[i] - 1} peers: learners "
+            "average within their connected parts only"
+            for i in np.flatnonzero(self.mixer.size < peers)[:1]
+        ]
+
+    def scores(self, t: int) -> FloatArray:
+        """The index of every arm for every learner, once each has played all: shape (N, K, B)."""
+        raise NotImplementedError
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Play each arm once, then the one with the largest index."""
+        n_learners, _, n_arms, size = self.statistics.shape
+        if t <= n_arms:
+            return np.full((n_learners, size), t - 1, dtype=np.int64)
+        return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Absorb one round, and mix."""
+        add_rewards(self.statistics, action, feedback.reward)
+        self.statistics = self.mixer.mix(t, self.statistics)
+
+
+def _peers(design: Design, r: int | None) -> IntArray:
+    """The members of each learner's group, (N, r).
+
+    Raises:
+        UnsupportedProblem: There are several bandits, and no learner is known to share one with another.
+    """
+    most = int(design.group_size.max())
+    if r is None and design.n_bandits == 1:
+        return np.tile(np.arange(most), (most, 1))
+    if (size := r or design.most_peers) is None:
+        raise UnsupportedProblem(
+            f"averages rewards, which must not be mixed across the {design.n_bandits} bandits: say how many learners "
+            f"know that they share one, such as r={most}, or use n_bandits=1"
+        )
+    return design.groups(min(size, most))

@@ -1,0 +1,31 @@
+"""Peer groups: r learners who know that they share a bandit."""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.network import Design
+from bandits.protocol import IntArray
+
+from .._checks import check_at_least
+
+__all__ = ["contacts_of", "peer_groups"]
+
+
+def peer_groups(design: Design, r: int) -> tuple[IntArray, list[str]]:
+    """The members of each learner's group, (N, r) or fewer columns, and a warning if a bandit has fewer learners."""
+    check_at_least("r", r, 1, "it is the size of a peer group")
+    most, fewest = int(design.group_size.max()), int(design.group_size.min())
+    remarks = []
+    if r > most:
+        remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")
+    elif r > fewest:
+        remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
+    return design.groups(min(r, most)), remarks
+
+
+def contacts_of(members: IntArray) -> NDArray[np.bool_]:
+    """Whether the column's learner is in the row's group, shape (N, N)."""
+    knows: NDArray[np.bool_] = (members[:, :, None] == np.arange(len(members))).any(axis=1)
+    return knows

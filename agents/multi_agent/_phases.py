@@ -1,0 +1,153 @@
+"""Base of gossip agents with UCB inside: sticky sets, phases, and the upper bound on regret.
+
+A learner's active set is a list that has S sticky slots and then dynamic ones. Phase j ends in round ``ceil(j^beta)``.
+
+After a random time that does not grow with T, every learner holds its bandit's best arm, plays it most in each phase,
+and recommends it. From then on only a few *recurrent* arms enter its list, and UCB(alpha) pulls each of them at most
+``4 alpha scale^2 ln(T) / gap^2`` times, plus a constant. So for alpha > 3, a learner's regret is at most
+
+    sum over its recurrent arms of 4 alpha scale^2 / gap * ln T,
+
+plus a term for the time that the best arms take to spread, which is left out here and can dominate at any horizon that
+can be simulated. Each agent says which arms are recurrent.
+
+Provenance: the form of the bound is that of Chawla et al. (2020, 2023), from memory; the recurrent arms are derived
+here.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.network import Messages
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+
+from ._population import ActiveArms, required
+from ._sticky import Sticky, active_lists, miss_probability, sticky_size_of
+
+__all__ = ["Phased", "phase_end"]
+
+BoolArray = NDArray[np.bool_]
+
+NEVER = 2**40  # later than the last round of any horizon
+
+
+def phase_end(phase: int, beta: float) -> int:
+    """Last round of a phase, ``ceil(phase^beta)`` or NEVER; a power that is whole up to rounding counts as whole."""
+    if beta * math.log2(phase) >= 40.0:
+        return NEVER
+    return math.ceil(math.pow(phase, beta) * (1.0 - 1e-12))
+
+
+class Phased(ActiveArms):
+    """Every learner plays UCB on a small active set of arms, which gossip updates at the end of each phase.
+
+    Args:
+        alpha: Exploration constant; the guarantee needs more than 3.
+        beta: Phase j ends in round ``ceil(j^beta)``; must exceed 1.
+        sticky: Assignment of sticky sets, the arms that a learner never drops: "oracle" (covers every bandit),
+            "random", or "global" (does not cover every bandit).
+        sticky_size: Number of arms in a sticky set. Default: the size computed for ``sticky``.
+        gamma: Largest probability that "random" sets miss a bandit's best arm.
+
+    Attributes:
+        n_sticky: Slots that never change, S.
+        n_dynamic: Slots that gossip fills.
+        remarks: Warnings that are shown before the run.
+    """
+
+    n_dynamic = 2
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        alpha: float = 4.0,
+        beta: float = 3.0,
+        sticky: Sticky = "oracle",
+        sticky_size: int | None = None,
+        gamma: float = 0.05,
+    ) -> None:
+        if not 1 < beta < math.inf:
+            raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
+        design = required(problem.design, "design")
+        size = sticky_size_of(design, problem.n_arms, sticky, sticky_size, gamma)
+        dynamic = self._dynamic_slots(problem.n_arms - size)
+        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, size, gamma, dynamic)
+        super().__init__(problem, streams, arms, alpha=alpha)
+        self.beta, self.network = beta, required(problem.network, "network")
+        self._bandit = problem.bandit  # None for agents that do not know who shares theirs
+        self.remarks: list[str] = []
+        if sticky == "random":
+            miss = miss_probability(design, problem.n_arms, self.n_sticky)
+            self.remarks.append(
+                f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
+                f"with probability at most {miss:.6g}"
+            )
+        self._random_sets = sticky == "random"
+        self._phase = 1
+        self._phase_end = phase_end(1, beta)
+
+    @property
+    def has_dynamic(self) -> bool:
+        """Whether lists have slots that change; else they hold all arms and gossip changes nothing."""
+        return self.n_sticky < int(self.arms.shape[1])
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Absorb one round; at the end of a phase, ask; hear what arrives."""
+        super().update(t, action, feedback)
+        if t == self._phase_end:
+            self.finish_phase(t)
+            self._phase += 1
+            self._phase_end = phase_end(self._phase, self.beta)
+        while arrived := self.network.arrivals(t):  # what is passed on may arrive in the same round
+            for messages in arrived:
+                self.hear(t, messages)
+
+    def finish_phase(self, t: int) -> None:
+        """Recommend, and ask for a recommendation."""
+        raise NotImplementedError
+
+    def hear(self, t: int, messages: Messages) -> None:
+        """Take recommended arms into the active sets."""
+        raise NotImplementedError
+
+    def keeps(self, arm: IntArray) -> BoolArray:
+        """Whether the arm named for each learner, (N,), is in its sticky set for certain: shape (N, B)."""
+        if self._random_sets:
+            return np.ones(self._action.shape, dtype=np.bool_)  # how likely that is, is remarked instead
+        sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
+        return sticks
+
+    def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
+        """Each learner's regret per ln T in the limit, at most, (N,), from the gaps (N, K) of its bandit.
+
+        None without a guarantee: alpha is too small, or random sticky sets may miss a best arm.
+        """
+        if self.alpha <= 3 or self._random_sets:
+            return None
+        cost = np.divide(4.0 * self.alpha * self.scale**2, gaps, out=np.zeros_like(gaps), where=gaps > 0)
+        sticky = np.zeros(gaps.shape, dtype=np.bool_)
+        np.put_along_axis(sticky, self.arms[:, : self.n_sticky, 0], True, axis=1)
+        recommended, stale = self._recurrent(gaps == 0, sticky)
+        known = sticky | recommended
+        costliest = -np.sort(-cost * ~known, axis=1)
+        bound: FloatArray = (cost * known + costliest * (np.arange(gaps.shape[1]) < stale[:, None])).sum(axis=1)
+        return bound
+
+    def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
+        """From each learner's best and sticky arms, both (N, K), the arms that go on entering its list.
+
+        Returns:
+            Those that it is told of for ever, (N, K) or (K,), and the number of others that can stay by chance, (N,).
+        """
+        raise NotImplementedError
+
+    def _dynamic_slots(self, others: int) -> int:
+        """Dynamic slots where so many arms are not sticky; more than these make all arms sticky."""
+        return self.n_dynamic

@@ -1,0 +1,124 @@
+"""The partially context-aware algorithm of Chawla et al. (2023), as recalled, not checked against the text.
+
+Groups of r peers know that they share a bandit. At the end of a phase, each learner asks a random partner as in
+`chawla_context_unaware`, and tells its peers its own most played arm and the recommendation that it received. The peers
+keep a list of the M most recent distinct recommendations, sort it, and split it, ceil(M / r) arms each. Then
+
+    next active set = sticky set + the peers' most played arms + the recommendation + its share of the list.
+
+In the end the list holds the M best arms. The bound as recalled charges a learner ``4 alpha / gap * ln T`` for its
+sticky arms and for its share of the list only. But the rule as recalled goes on giving it a random bandit's best arm
+for a whole phase, so that it explores all M after all: one of the two memories must be incomplete. With
+``recommendation="if_new"`` a recommendation joins the active set only if the list lacked it, and the bound with shares
+follows. Figures draw the bound of the rule that was played.
+
+Provenance: from memory of [1], but for "if_new", which is this project's reading. Of equally recent arms, the lowest
+stay in the list. Each peer has its own copy of it, so copies can differ after a fault.
+
+References:
+    [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+import numpy as np
+
+from bandits.network import Messages
+from bandits.numerics.streams import Streams
+from bandits.protocol import IntArray, Problem
+from bandits.registry import register_agent
+
+from ._peers import contacts_of, peer_groups
+from ._phases import BoolArray
+from ._population import required
+from .chawla_context_unaware import ChawlaContextUnaware
+
+__all__ = ["ChawlaContextAware"]
+
+
+@register_agent("chawla_context_aware", source="Chawla et al. (2023), as recalled, not checked against the text")
+class ChawlaContextAware(ChawlaContextUnaware):
+    """Partially context-aware gossip of Chawla et al. (as recalled): r peers split the latest recommendations.
+
+    Args:
+        r: Size of a peer group, or all learners of a bandit if it has fewer.
+        recommendation: When a recommendation joins the active set: "always", or "if_new" to the peers' list.
+
+    Attributes:
+        peer_favourites: The most played arm of each peer, shape (r, N, B); -1 if it has not arrived.
+        last_told: The last round in which each arm was recommended to the group, or 0, shape (N, K, B).
+    """
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        r: int = 2,
+        recommendation: Literal["always", "if_new"] = "always",
+        **shared: Any,
+    ) -> None:
+        design = required(problem.design, "design")
+        self.members, remarks = peer_groups(design, r)
+        self.contacts, self.r = contacts_of(self.members), self.members.shape[1]
+        self._n_bandits, self._always = design.n_bandits, recommendation == "always"
+        self._rank = design.rank % self.r
+        self._share_size = -(-design.n_bandits // (self.members >= 0).sum(axis=1))
+        self.n_dynamic = self.r + 1 + int(self._share_size.max())
+        super().__init__(problem, streams, **shared)
+        self.remarks += remarks
+        self.peer_favourites = np.full((self.r, *self.favourite.shape), -1)
+        self.last_told = np.zeros(self.active.shape, dtype=np.int64)
+
+    def finish_phase(self, t: int) -> None:
+        """Ask a partner, and tell the peers the most played arm."""
+        self.peer_favourites.fill(-1)
+        super().finish_phase(t)
+        self.network.pull_all_peers(t, self.favourite, self.members, "most played")
+
+    def hear(self, t: int, messages: Messages) -> None:
+        """Note a peer's most played arm, or a recommendation; pass on one's own to the peers."""
+        arm = messages.arm
+        if messages.topic == "most played":
+            learner, lane = np.nonzero(arm >= 0)
+            self.peer_favourites[self._rank[messages.sender[learner, lane]], learner, lane] = arm[learner, lane]
+        elif messages.from_peers:
+            np.maximum(self.last_told, messages.sent * self.as_set(arm), out=self.last_told)
+        else:
+            told = self.as_set(arm)
+            joins = (told if self._always else told & ~self._listed()).any(axis=1)
+            self.recommendation = np.where(joins, arm, self.recommendation)
+            self.last_told[told] = t
+            self.network.pull_all_peers(t, arm, self.members, "recommendation")
+        self._outdated = True
+
+    def next_active(self) -> BoolArray:
+        """The active sets, (N, K, B)."""
+        active = super().next_active() | self._share(self._listed())
+        for favourite in self.peer_favourites:
+            active |= self.as_set(favourite)
+        return active
+
+    def _listed(self) -> BoolArray:
+        """The M most recent distinct recommendations, (N, K, B)."""
+        listed = np.zeros(self.last_told.shape, dtype=np.bool_)
+        np.put_along_axis(listed, np.argsort(-self.last_told, axis=1, kind="stable")[:, : self._n_bandits], True, 1)
+        return listed & (self.last_told > 0)
+
+    def _share(self, listed: BoolArray) -> BoolArray:
+        """Each learner's block of its sorted list, both (N, K, B)."""
+        block = (np.cumsum(listed, axis=1) - 1) // self._share_size[:, None, None]
+        share: BoolArray = listed & (block == self._rank[:, None, None])
+        return share
+
+    def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
+        """Unless all learners go on hearing of M distinct best arms, any arm can stay in a share."""
+        recommended, none = super()._recurrent(best, sticky)
+        settles = self.network.complete and best.sum() == len(best) and recommended[0].sum() == self._n_bandits
+        if not settles:
+            return recommended, self._share_size
+        if self._always or not self.network.reliable:
+            return recommended, none
+        return self._share(recommended[:, :, None])[:, :, 0], none

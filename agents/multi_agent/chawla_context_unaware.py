@@ -1,0 +1,110 @@
+"""The context-unaware algorithm of Chawla et al. (2023), as recalled, not checked against the text.
+
+A learner's context is the bandit that it learns; no learner knows which others share its own. Each plays UCB(alpha) on
+an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), it asks a random partner for the arm
+that this one played most in the phase. Then
+
+    next active set = sticky set + its own most played arm of the phase + the recommendation.
+
+Nothing else survives, but statistics are kept for an arm's return. On the complete graph, a learner's regret is at most
+the sum of ``4 alpha / gap`` over its sticky arms and the other bandits' best arms, times ln T, plus a term for
+spreading.
+
+Provenance: the algorithm and its bound are from memory of [1]. Defaults and sticky sets are those of
+`gosine_context_unaware`. A late recommendation joins the set when it arrives.
+
+References:
+    [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from bandits.network import Messages
+from bandits.numerics.kernels import HUGE
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, IntArray, Problem
+from bandits.registry import register_agent
+
+from ._phases import BoolArray, Phased
+
+__all__ = ["ChawlaContextUnaware"]
+
+
+@register_agent("chawla_context_unaware", source="Chawla et al. (2023), as recalled, not checked against the text")
+class ChawlaContextUnaware(Phased):
+    """Context-unaware gossip of Chawla et al. (as recalled): sticky arms, the own favourite, and one recommendation.
+
+    Attributes:
+        favourite: The arm that each learner played most in the last phase, the lowest of equals, shape (N, B).
+        recommendation: The arm that it was told since, shape (N, B); -1 for none.
+        active: Whether each arm is in the active set, shape (N, K, B). Slots of other arms are never chosen.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
+        self._sticky = np.zeros((len(self.arms), problem.n_arms, streams.size), dtype=np.bool_)
+        np.put_along_axis(self._sticky, self.arms[:, : self.n_sticky], True, axis=1)
+        self._all_pulls, self._all_sums, self._before = np.zeros((3, *self._sticky.shape))
+        self.favourite, self.recommendation = np.full((2, *self._action.shape), -1)
+        self.active = self._sticky
+        self._activate(self._sticky)
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Absorb one round, and build the active sets anew if a phase has ended or a message has arrived."""
+        super().update(t, action, feedback)
+        if self._outdated:
+            self._activate(self.next_active())
+
+    def finish_phase(self, t: int) -> None:
+        """Find the most played arm, drop the last recommendation, and ask for the next."""
+        self._store()
+        self.favourite = np.asarray((self._all_pulls - self._before).argmax(axis=1), dtype=np.int64)
+        self._before = self._all_pulls.copy()
+        self.recommendation = np.full_like(self.favourite, -1)
+        self.network.pull(t, self.favourite)
+        self._outdated = True
+
+    def hear(self, t: int, messages: Messages) -> None:
+        """Add the recommendation."""
+        self.recommendation = np.where(messages.arm >= 0, messages.arm, self.recommendation)
+        self._outdated = True
+
+    def next_active(self) -> BoolArray:
+        """The active sets, (N, K, B)."""
+        return self._sticky | self.as_set(self.favourite) | self.as_set(self.recommendation)
+
+    def as_set(self, arm: IntArray) -> BoolArray:
+        """One arm for each learner (N, B), or -1, as a mask (N, K, B)."""
+        mask: BoolArray = arm[:, None] == np.arange(self._sticky.shape[1])[:, None]
+        return mask
+
+    def holds(self, arm: IntArray) -> BoolArray:
+        """Whether each learner's active set has the arm named for it, (N,): shape (N, B)."""
+        return self.active[self._learner, arm]
+
+    def _store(self) -> None:
+        """Copy the statistics of the active arms from their slots."""
+        live = np.take_along_axis(self.active, self.arms, axis=1)
+        for table, slots in ((self._all_pulls, self.pulls), (self._all_sums, self.reward_sum)):
+            np.put_along_axis(table, self.arms, np.where(live, slots, np.take_along_axis(table, self.arms, 1)), axis=1)
+
+    def _activate(self, active: BoolArray) -> None:
+        """Fill the dynamic slots with the active arms that are not sticky, in order, and give the rest a low index."""
+        self._store()
+        self.active, self._outdated = active, False
+        order = np.argsort(self._sticky.astype(np.int8) + (self._sticky | ~active), axis=1, kind="stable")
+        self.arms[:, self.n_sticky :] = order[:, : self.arms.shape[1] - self.n_sticky]
+        live, pulls, sums = (np.take_along_axis(x, self.arms, 1) for x in (active, self._all_pulls, self._all_sums))
+        self.pulls[:], self.reward_sum[:] = pulls, np.where(live, sums, -HUGE)
+        self.width[:] = np.where(live & (pulls == 0), HUGE, 1.0 / np.sqrt(np.maximum(pulls, 1.0)))
+
+    def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
+        """The best arms of all bandits, and no other."""
+        return np.broadcast_to(best.any(axis=0), best.shape), np.zeros(len(best), dtype=np.int64)
+
+    def _dynamic_slots(self, others: int) -> int:
+        return min(self.n_dynamic, others)

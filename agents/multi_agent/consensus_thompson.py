@@ -1,0 +1,56 @@
+"""Thompson sampling on running consensus, after Lalitha and Goldsmith (2021).
+
+After each round, a learner adds its pull and reward to its counts n and sums s, and averages both with its neighbours.
+Among N learners a count n stands for N n samples, so each learner draws, for every arm, from
+
+    Beta(1 + N s, 1 + N (n - s))        for Bernoulli rewards
+    Normal(s / n, sd^2 / (N n))         for Gaussian ones, once it has played each arm
+
+and plays the largest draw. Learners draw independently, and so explore different arms in the same round.
+
+Provenance: from memory; it has not been compared with the text of [1].
+
+References:
+    [1] Lalitha and Goldsmith, "Bayesian Algorithms for Decentralized Stochastic Bandits", IEEE JSAIT 2021.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from ..stochastic._rewards import need_unit_interval
+from ._consensus import Consensus
+
+__all__ = ["ConsensusThompson"]
+
+
+@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021), from memory")
+class ConsensusThompson(Consensus):
+    """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
+
+    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+        super().__init__(problem, streams, **shared)
+        self._stream, self._gaussian = streams.agent, problem.noise_sd is not None
+        if not self._gaussian:
+            need_unit_interval(problem)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Play the largest draw; a Beta prior needs no first round of all arms."""
+        return super().act(t) if self._gaussian else np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+
+    def scores(self, t: int) -> FloatArray:
+        """A draw from every posterior."""
+        pulls, sums = self.n * self.statistics[:, 0], self.n * self.statistics[:, 1]
+        size = pulls.shape[-1]
+        if not self._gaussian:
+            wins, losses = sums.reshape(-1, size), (pulls - sums).reshape(-1, size)
+            return self._stream.betas(t, 1.0 + wins, 1.0 + losses).reshape(pulls.shape)
+        noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
+        draws: FloatArray = sums / pulls + self.sd * noise / np.sqrt(pulls)
+        return draws

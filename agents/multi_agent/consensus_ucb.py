@@ -1,0 +1,67 @@
+"""UCB on running consensus, after coop-UCB (Landgren, Srivastava and Leonard, 2016).
+
+After each round, a learner adds its pull and reward to its counts n and sums s, and averages both with its neighbours.
+Among N learners, it plays each arm once, and then the arm with the largest
+
+    s / n + sd * sqrt(2 gamma ln(N t) / (N n))                  bonus="centralised"
+    s / n + sd * sqrt(2 gamma (n + c_i) ln(t) / (N n^2))        bonus="coop"
+
+The first is the index of one UCB that has all N n samples after N t pulls; it has no proof. The second is that of
+coop-UCB, whose guarantee needs gamma > 1: the centrality c_i allows for the noise of a learner that is far from the
+others.
+
+Provenance: [1] is cited from memory; the second bonus is as in the code of [2]. There, c_i is a bound that depends on
+the choice of eigenvectors. Here it is the quantity itself, `Mixer.excess_variance`.
+
+References:
+    [1] Landgren, Srivastava and Leonard, "On Distributed Cooperative Decision-Making in Multiarmed Bandits", ECC 2016.
+    [2] https://github.com/damaru2/decentralized-bandits, by the first author of DDUCB.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+import numpy as np
+
+from bandits.numerics.kernels import log
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, Problem
+from bandits.registry import register_agent
+
+from .._checks import check_positive
+from ._consensus import Consensus
+
+__all__ = ["ConsensusUCB"]
+
+
+@register_agent("consensus_ucb", source="after Landgren, Srivastava and Leonard (2016), from memory")
+class ConsensusUCB(Consensus):
+    """Consensus UCB (coop-UCB): decentralised learners average their counts and rewards with their neighbours.
+
+    Args:
+        gamma: Exploration constant.
+        bonus: "centralised", as if all samples were in one place, or "coop", with each learner's centrality.
+    """
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        gamma: float = 1.0,
+        bonus: Literal["centralised", "coop"] = "centralised",
+        **shared: Any,
+    ) -> None:
+        check_positive("gamma", gamma, "with gamma <= 0 UCB never explores")
+        super().__init__(problem, streams, **shared)
+        self.gamma, coop = gamma, bonus == "coop"
+        self._centrality = self.mixer.excess_variance[:, None, None] if coop else 0.0
+        self._log_n = 0.0 if coop else np.array([log(n) for n in self.n.flat]).reshape(self.n.shape)
+
+    def scores(self, t: int) -> FloatArray:
+        """The upper confidence bounds."""
+        pulls, sums = self.statistics[:, 0], self.statistics[:, 1]
+        level = 2.0 * self.gamma * (log(float(t)) + self._log_n) / self.n
+        index: FloatArray = (sums + self.sd * np.sqrt(level * (pulls + self._centrality))) / pulls
+        return index

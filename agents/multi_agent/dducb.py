@@ -1,0 +1,132 @@
+"""DDUCB, decentralised delayed UCB (Martinez-Rubio, Kanade and Rebeschini, 2019).
+
+Learners use shared statistics only once these are well mixed. After each has played every arm once, time passes in
+stages of
+
+    C = ceil(ln(2 N / epsilon) / sqrt(2 ln(1 / |lambda_2|)))
+
+steps of mixing, one in each round. During a stage, the statistics of the last one are mixed, with Chebyshev
+acceleration, which leaves every weight within a share epsilon of 1 / N. Meanwhile a learner plays the largest
+
+    sum / n + sd * sqrt(2 eta ln(s) / (N n)),
+
+where n and the sum are those mixed in earlier stages, plus its own pulls of this stage divided by N, and s is the
+number of pulls that they stand for. Without acceleration, all earlier statistics go on being mixed.
+
+With a delay, a step takes longer, and so does a stage. Acceleration is unstable where links fail, so it is then off.
+
+Provenance: stages, bonus and constants are those of [2]. That code mixes C steps in every round, divides the first
+pulls by K instead of N, and keeps a learner's own pulls when their mixed copy arrives, so its regret differs a little.
+
+References:
+    [1] Martinez-Rubio, Kanade and Rebeschini, "Decentralized Cooperative Stochastic Bandits", NeurIPS 2019.
+    [2] https://github.com/damaru2/decentralized-bandits, by the first author.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any
+
+import numpy as np
+
+from bandits.errors import UnsupportedProblem
+from bandits.numerics.kernels import log
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from .._checks import check_at_least, check_positive, check_within
+from ._consensus import Consensus, add_rewards
+from ._population import required
+
+__all__ = ["DDUCB"]
+
+
+def stage_length(n_learners: int, second_eigenvalue: float, epsilon: float) -> int:
+    """Steps of mixing in a stage, C; one step is exact on the complete graph."""
+    if second_eigenvalue == 0.0:
+        return 1
+    gap = max(-log(second_eigenvalue), 1e-8)  # the eigenvalue is rounded, and may be 1
+    return math.ceil(log(2.0 * n_learners / epsilon) / math.sqrt(2.0 * gap))
+
+
+@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019)")
+class DDUCB(Consensus):
+    """DDUCB (decentralised delayed UCB): learners mix their statistics in stages, with Chebyshev acceleration.
+
+    Args:
+        eta: Exploration constant; the guarantee needs more than 1.
+        epsilon: Largest relative error of the mixed weights.
+        steps: Steps of mixing in a stage. Default: C, from the spectrum of the network.
+        accelerated: Whether to use Chebyshev acceleration. Default: yes, unless links can fail.
+
+    Attributes:
+        statistics: The learners' own pulls and rewards in this stage, shape (N, 2, K, B).
+        mixing: Those that are being mixed.
+        mixed: Those that are mixed, and in use.
+    """
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        eta: float = 2.0,
+        epsilon: float = 1 / 22,
+        steps: int | None = None,
+        accelerated: bool | None = None,
+        **shared: Any,
+    ) -> None:
+        check_positive("eta", eta, "with eta <= 0 UCB never explores")
+        check_within("epsilon", epsilon, "(0, 1)", "it is a relative error")
+        check_at_least("steps", steps, 1)
+        super().__init__(problem, streams, **shared)
+        reliable = required(problem.network, "network").reliable
+        if accelerated and not reliable:
+            raise UnsupportedProblem("accelerated=True is unstable with loss, budget, away or splits: leave it out")
+        self.eta, self.accelerated = eta, reliable if accelerated is None else accelerated
+        self.steps = steps or stage_length(int(self.n.max()), self.mixer.second_eigenvalue, epsilon)
+        self.mixing, self.mixed, self._previous = np.zeros((3, *self.statistics.shape))
+        self._n_arms, self._stage = problem.n_arms, self.steps * self.mixer.rounds
+        self._momentum = 1.0
+
+    def scores(self, t: int) -> FloatArray:
+        """The upper confidence bounds."""
+        pulls, sums = np.moveaxis(self.mixed + self.statistics / self.n[:, None], 1, 0)
+        pulls = np.maximum(pulls, 1.0 / self.n)  # too few accelerated steps can leave negative weights
+        stages, own = divmod(t - 1 - self._n_arms, self._stage)
+        sizes, size_of = np.unique(self.n, return_inverse=True)
+        known = sizes * (self._n_arms + (stages - 1) * self._stage) if stages else np.full_like(sizes, self._n_arms)
+        log_s = np.array([log(s + own) for s in known])[size_of].reshape(self.n.shape)
+        index: FloatArray = sums / pulls + self.sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
+        return index
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Absorb one round, mix the last stage's statistics, and hand them on at the end of a stage."""
+        add_rewards(self.statistics, action, feedback.reward)
+        since = t - self._n_arms
+        if since > 0:
+            averaged = self.mixer.mix(t, self.mixing)
+            if since % self.mixer.rounds == 0:
+                self._step((since - 1) % self._stage // self.mixer.rounds, averaged)
+        if since >= 0 and since % self._stage == 0:
+            self._next_stage(since // self._stage)
+
+    def _step(self, step: int, averaged: FloatArray) -> None:
+        """Chebyshev's recurrence, for ``T_r(W / lambda_2) / T_r(1 / lambda_2)`` after r steps."""
+        if self.accelerated and step > 0:
+            square = self.mixer.second_eigenvalue * self.mixer.second_eigenvalue
+            self._momentum = 1.0 / (1.0 - square * (0.5 if step == 1 else 0.25 * self._momentum))
+            averaged = self._previous + self._momentum * (averaged - self._previous)
+        self._previous, self.mixing = self.mixing, averaged
+
+    def _next_stage(self, finished: int) -> None:
+        """Use what was mixed, and begin to mix the own statistics; in the first stage, these are all that is known."""
+        own, self.statistics = self.statistics, np.zeros_like(self.statistics)
+        if finished == 0:
+            self.mixed, self.mixing = own / self.n[:, None], own
+        elif self.accelerated:
+            self.mixed, self.mixing = self.mixing if finished == 1 else self.mixed + self.mixing, own
+        else:
+            self.mixed, self.mixing = self.mixing, self.mixing + own

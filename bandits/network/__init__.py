@@ -1,0 +1,23 @@
+"""The communication network of a multi-agent bandit: messages between learners, with faults and a count of bits.
+
+A message is one arm, from a random partner (gossip), or an array of numbers, from every neighbour (consensus):
+
+    network.pull(t, offers)                  # every learner asks a partner; offers[j] is the reply of learner j
+    for message in network.arrivals(t): ...  # arms that arrive in this round
+
+    network.send(t, values)                  # learner j sends values[j] to its neighbours
+    for message in network.received(t): ...  # arrays that arrive in this round
+
+    mixer = network.mixer()                  # once
+    values = mixer.mix(t, values)            # one step of averaging with a doubly stochastic matrix
+
+All draws come from the network stream and depend only on (seed, replication, round, learner). So if two agents ask in
+the same round, they ask the same partners, and lose the same messages.
+"""
+
+from ._design import Design
+from ._messages import Arrays, Messages
+from ._mixing import Mixer
+from ._network import Network
+
+__all__ = ["Arrays", "Design", "Messages", "Mixer", "Network"]
