@@ -243,8 +243,8 @@ def plot(
     kind: Annotated[
         list[str],
         Option(
-            help="regret, ratio, distribution, difference, allocation, messages, spreading, cost, all; may be "
-            "repeated. For neural runs: overview."
+            help="regret, ratio, distribution, difference, allocation, messages, bits, spreading, learners, cost, all; "
+            "may be repeated. For neural runs: overview."
         ),
     ] = ["regret"],
     out: Annotated[

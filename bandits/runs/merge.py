@@ -147,7 +147,10 @@ def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[
         return row
     if (row["bound_constants"] and not cell.bound) or row.get("fewest_samples") != cell.fewest_samples:
         row = row | dict.fromkeys(_BOUNDS)
-    return row | {"cell": key_of({"pooled": [(source.cell, sizes[source.seed]) for source in cell.sources]})}
+    return row | {
+        "upper_bound": cell.upper_bound,
+        "cell": key_of({"pooled": [(source.cell, sizes[source.seed]) for source in cell.sources]}),
+    }
 
 
 def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""The rows of cells.parquet for a simulation: parameters, sizes and lower bounds of each cell."""
+"""The rows of cells.parquet for a simulation: parameters, sizes and bounds of each cell."""
 
 from __future__ import annotations
 
@@ -54,7 +54,9 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
         "bound_constants": bound.constants.tolist() if bound else None,
         "bound_starts": list(bound.starts) if bound else None,
         "more_bounds": json.dumps([_written_bound(more) for more in bounds[1:]]) if has_more else None,
+        "upper_bound": _upper_bound(cell, environment),
         "n_learners": n_learners,
+        "assignment": None if n_learners is None else _assignment(environment, n_learners),
         "learners": n_learners if "learners" in cell.extras else None,
         "shares_outside_network": None if n_learners is None else shares_outside_network,
         "bound_allocation": None if bound is None or bound.allocation is None else list(bound.allocation),
@@ -84,6 +86,29 @@ def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> li
         return []
     more = more_bounds() if (more_bounds := method(environment, "more_bounds")) else []
     return [_where_rewards_are_lost(each, share) for each in (bound, *more)]
+
+
+def _upper_bound(cell: Cell, environment: Any) -> float | None:
+    """The constant of the agent's guarantee, where the environment evaluates one."""
+    find = method(environment, "upper_bound_of")
+    if find is None:
+        return None
+    try:
+        agent = cell.build_agent(environment, Streams(cell.seed, 2))
+    except Exception:  # the cell fails when it is played, with the cause; the others go on
+        return None
+    try:
+        constant = find(agent)
+        return None if constant is None else float(constant)
+    except Exception as error:
+        raise BadParameter(f"{cell.label}: the upper bound raised {with_location(error)}") from error
+
+
+def _assignment(environment: Any, n_learners: int) -> list[int] | None:
+    """The bandit of each learner, if the environment says."""
+    bandit = getattr(environment, "bandit", None)
+    fits = isinstance(bandit, np.ndarray) and bandit.shape == (n_learners,) and bandit.dtype.kind in "iu"
+    return np.asarray(bandit).tolist() if fits else None
 
 
 def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
@@ -138,7 +163,9 @@ _CELLS = pa.schema(
         ("bound_constants", pa.list_(pa.float64())),
         ("bound_starts", pa.list_(pa.int64())),
         ("more_bounds", pa.string()),
+        ("upper_bound", pa.float64()),
         ("n_learners", pa.int64()),
+        ("assignment", pa.list_(pa.int64())),
         ("learners", pa.int64()),
         ("shares_outside_network", pa.bool_()),
         ("bound_allocation", pa.list_(pa.float64())),

@@ -7,8 +7,9 @@ import dataclasses
 import numpy as np
 import pytest
 
-from bandits import Experiment, Streams, agent, environment, load, simulate
+from bandits import Bound, Experiment, Streams, agent, draw, environment, load, simulate
 from bandits.analysis.plots import draw_messages, draw_regret, draw_spreading, kinds_for
+from bandits.analysis.plots.theory import bound_name
 from bandits.errors import NotLogged
 from bandits.registry import lookup
 from bandits.runs import start, verify
@@ -150,6 +151,50 @@ def test_a_run_says_itself_what_is_shared_outside_the_network(monkeypatch, recor
 def test_figures_of_populations_need_one():
     log = simulate(environment("bernoulli", means=[0.5, 0.4]), agent("ucb1"), horizon=9, replications=2)
     assert kinds_for(log) == ["regret", "ratio", "distribution", "allocation"]
-    for draw in (draw_messages, draw_spreading):
+    for kind in (draw_messages, draw_spreading):
         with pytest.raises(NotLogged, match="needs a multi-agent environment"):
-            draw(log)
+            kind(log)
+
+
+def test_an_upper_bound_is_drawn_in_its_agent_s_colour_beside_the_lower_ones(tmp_path):
+    start(small(), tmp_path / "run", Settings("serial"))
+    opened = load(tmp_path / "run")
+    lines = {line.get_label(): line for line in draw_regret(opened).axes[0].get_lines()}
+    assert "lower bound, full cooperation (asymptotic), C ln t" in lines
+    assert "lower bound, context unaware (asymptotic), C′ ln t" in lines
+    assert [facts.upper_bound is None for facts in opened.cells] == [False, False, True]
+    for facts in opened.cells[:2]:
+        upper = lines[f"upper bound of {facts.agent} (asymptotic)"]
+        assert upper.get_ydata() == pytest.approx(facts.upper_bound * np.log(facts.checkpoints))
+        assert upper.get_color() == lines[facts.agent].get_color()
+    assert not any("upper" in line.get_label() for line in draw_regret(opened, column="bits").axes[0].get_lines())
+
+
+def test_the_bounds_of_an_earlier_release_get_today_s_names():
+    old = Bound("bound for arms as tips (derived)", np.array([1.0]))
+    assert bound_name(old, 1) == "lower bound, context unaware (asymptotic), C′ ln t"
+
+
+def test_each_learner_is_logged_and_drawn_with_its_bandit():
+    env = environment("collaborative", n_learners=5, n_bandits=2, n_arms=8, assignment=[1, 0, 1, 1, 0])
+    log = simulate(env, agent("isolated_ucb"), horizon=50, replications=4, checkpoints=[9, 50], extras=("learners",))
+    rows = log.to_pandas(at=9)
+    assert rows.bandit.tolist() == [1, 0, 1, 1, 0] * 4
+    assert "learners" in kinds_for(log)
+    panel = draw(log, "learners", at=9).axes[0]
+    assert [label.get_text() for label in panel.get_xticklabels()] == ["1", "4", "0", "2", "3"]
+    x, y = panel.containers[0].lines[0].get_data()
+    assert list(x) == [2, 0, 3, 4, 1]
+    assert list(y) == pytest.approx(rows.groupby("learner").regret.mean().tolist())
+    summed = simulate(env, agent("isolated_ucb"), horizon=9, replications=2)
+    assert "bandit" not in summed.to_pandas()
+    with pytest.raises(NotLogged, match="--per-learner"):
+        draw(summed, "learners")
+
+
+def test_regret_against_bits_compares_arms_with_arrays():
+    env = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8, network="ring")
+    log = simulate(env, [agent("gosine"), agent("consensus_ucb")], horizon=30, replications=3)
+    points = np.array([c.lines[0].get_xydata()[0] for c in draw(log, "bits").axes[0].containers])
+    assert points[:, 0].tolist() == [4 * 3 * 3, 4 * 30 * 2 * 16 * 64], "3 arms of 3 bits; 2 K numbers from 2 neighbours"
+    assert points[:, 1].tolist() == pytest.approx(log.summary().regret.tolist())

@@ -15,12 +15,13 @@ from __future__ import annotations
 from .draw import KINDS, draw, kinds_for
 from .files import as_svg, save, save_regret
 from .indices import draw_indices
+from .kinds._learners import draw_learners
 from .kinds.against import draw_against
 from .kinds.allocation import draw_allocation
 from .kinds.cost import draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
-from .kinds.messages import draw_messages
+from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret
 from .kinds.spreading import draw_spreading
@@ -32,10 +33,12 @@ __all__ = [
     "draw",
     "draw_against",
     "draw_allocation",
+    "draw_bits",
     "draw_cost",
     "draw_difference",
     "draw_distribution",
     "draw_indices",
+    "draw_learners",
     "draw_messages",
     "draw_ratio",
     "draw_regret",

@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING, Any
 from ...errors import BadParameter, did_you_mean
 from ..results.cells import by_environment
 from ..results.log import Log
+from .kinds._learners import draw_learners
 from .kinds.allocation import draw_allocation
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
-from .kinds.messages import draw_messages
+from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret
 from .kinds.spreading import draw_spreading
@@ -31,10 +32,12 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "difference": draw_difference,
     "allocation": draw_allocation,
     "messages": draw_messages,
+    "bits": draw_bits,
     "spreading": draw_spreading,
+    "learners": draw_learners,
     "cost": draw_cost,
 }
-_OF_POPULATIONS = ("messages", "spreading")
+_OF_POPULATIONS = ("messages", "bits", "spreading")
 
 
 def draw(
@@ -56,14 +59,15 @@ def draw(
 
     Args:
         opened: Log, from `bandits.load` or `bandits.simulate`.
-        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation", "messages",
-            "spreading" or "cost".
+        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation" or "cost"; in
+            multi-agent settings also "messages", "bits", "spreading" and "learners".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
         band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "median",
             "quantiles", or "none".
-        at: Round, for figures of a single round: distribution, allocation, messages, and all with ``against``.
+        at: Round, for figures of a single round: distribution, allocation, messages, bits, learners, and all with
+            ``against``.
         reference: For kind "difference": the agent to compare with.
         against: Of kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
         column: Of kinds "regret", "distribution" and "difference": another log column, such as "reward".
@@ -110,6 +114,7 @@ def kinds_for(opened: Log) -> list[str]:
     special: dict[str, Any] = dict.fromkeys(
         _OF_POPULATIONS, any(facts.n_learners is not None for facts in opened.cells)
     )
+    special["learners"] = any(facts.learners > 1 for facts in opened.cells)
     special["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
     groups = by_environment(opened.cells).values()
     special["difference"] = any(len(g) > 1 for g in groups) and all(len({f.noise for f in g}) == 1 for g in groups)

@@ -23,6 +23,7 @@ def limit_height(
     least: float = 0.0,
     lowest: float = 0.0,
     wide: float = 1.0,
+    upper: Mapping[str, float] | None = None,
 ) -> None:
     """End the axis as `height_of` says, and name what leaves it and what coincides.
 
@@ -33,8 +34,12 @@ def limit_height(
         least: The axis reaches at least this.
         lowest: Where the axis begins.
         wide: Share of the panel's width that notes may take.
+        upper: Where upper bounds end, by name. They are in view unless they double the height.
     """
+    top, upper = height_of(curves, theory, least)[0], upper or {}
+    least = max([least, *(1.08 * end for end in upper.values() if end <= 2.0 * top)])
     top, leaving = height_of(curves, theory, least)
+    leaving += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
     panel.set_ylim(lowest, top)
     notes = ["ends above the panel: " + ", ".join(leaving)] if leaving else []
     _annotate(

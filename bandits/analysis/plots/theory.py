@@ -1,4 +1,4 @@
-"""Regret lower bounds in figures: their lines and legend entries."""
+"""Bounds on regret in figures: their lines and legend entries."""
 
 from __future__ import annotations
 
@@ -9,12 +9,16 @@ import numpy as np
 
 from ...protocol import Bound
 from ..results.cells import CellInfo
-from .style import current
+from .style import current, line_style, plain_text
 
 __all__ = ["ONE", "all_bounds", "bound_line", "bound_name", "constants", "no_ratio", "stationary"]
 
 ONE = "the asymptotic bound: ratio 1"
 _DASHES = ["--", ":", "-."]
+_FORMER_NAMES = {  # in the runs of releases up to 0.2.0
+    "full-sharing bound (derived)": "lower bound, full cooperation",
+    "bound for arms as tips (derived)": "lower bound, context unaware",
+}
 
 
 def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
@@ -45,7 +49,19 @@ def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     It says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a single
     round call it ``t="T"``.
     """
-    return f"{bound.name} (asymptotic)" + (f", C{'′' * k} ln {t}" if stationary(bound) else "")
+    name = _FORMER_NAMES.get(bound.name, bound.name)
+    return f"{name} (asymptotic)" + (f", C{'′' * k} ln {t}" if stationary(bound) else "")
+
+
+def upper_name(agent: str) -> str:
+    """Legend entry of an agent's guarantee."""
+    return f"upper bound of {agent} (asymptotic)"
+
+
+def upper_line(agent: str, i: int) -> dict[str, Any]:
+    """How the line of the i-th agent's guarantee looks: thin, in the agent's colour, with dashes that no agent has."""
+    look = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * current().line}
+    return line_style(i) | look | {"label": plain_text(upper_name(agent))}
 
 
 def constants(bounds: Sequence[Bound]) -> str:

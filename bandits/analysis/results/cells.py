@@ -56,6 +56,8 @@ class CellInfo:
         note: What one must know of the environment to read its results; None where there is nothing.
         pooled: Where runs of several seeds are read as one, the cells that it is made of; ``seed`` is like "1+2" then.
         shared_seed: There, a seed that all agents of the environment have played, if there is one.
+        upper_bound: Constant of the agent's asymptotic guarantee, ``regret <= upper_bound * ln t``; None if unknown.
+        assignment: The bandit of each learner of a population; empty if the run does not say.
     """
 
     cell: str
@@ -83,6 +85,8 @@ class CellInfo:
     block: int = 1
     pooled: tuple[Source, ...] = ()
     shared_seed: str = ""
+    upper_bound: float | None = None
+    assignment: tuple[int, ...] = ()
 
     @property
     def sources(self) -> tuple[Source, ...]:
@@ -172,6 +176,8 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 regret_unknown=bool(row.get("regret_unknown")),
                 note=row.get("note"),
                 block=row.get("block") or 1,
+                upper_bound=row.get("upper_bound"),
+                assignment=tuple(row.get("assignment") or ()),
             )
         )
     return facts
@@ -183,7 +189,10 @@ def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
     return float(spent["seconds"] / spent["replications"]) if spent.get("replications") else float("nan")
 
 
-_THEORY = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples", "note")
+_THEORY = (
+    "bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "upper_bound", "fewest_samples",
+    "note",
+)  # fmt: skip  # a list of names
 
 
 def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -> dict[str, list[str]]:

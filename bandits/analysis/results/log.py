@@ -135,7 +135,8 @@ class Log(Records):
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
 
-        Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``.
+        Where seeds are pooled, replications are numbered on from seed to seed, and there is a column ``seed``. Rows of
+        single learners have the column ``bandit``, the one that the learner plays.
 
         Args:
             at: Only this round; it must be a checkpoint.
@@ -152,6 +153,9 @@ class Log(Records):
                     frame = rows.to_pandas()
                     if facts.pooled:
                         frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
+                    if facts.assignment and "learner" in frame and "bandit" not in frame:
+                        bandit = frame["learner"].map(dict(enumerate(facts.assignment)))
+                        frame.insert(frame.columns.get_loc("learner") + 1, "bandit", bandit)
                     frame.insert(0, "agent", facts.agent)
                     frame.insert(0, "environment", facts.environment)
                     frame.insert(0, "cell", facts.cell)

@@ -124,6 +124,8 @@ def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_
     bounds = {None if facts.bound is None else facts.bound.constants.tobytes() for facts in cells}
     if len(bounds) > 1 or any(facts.fewest_samples != first.fewest_samples for facts in others):
         first = replace(first, bound=None, more_bounds=(), fewest_samples=None)
+    if any(facts.upper_bound != first.upper_bound for facts in others):
+        first = replace(first, upper_bound=None)
     return replace(
         first,
         seed="+".join(source.seed for source in sources),

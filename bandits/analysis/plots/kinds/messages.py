@@ -1,7 +1,8 @@
-"""Regret against communication cost in multi-agent bandits: group regret at one round against messages."""
+"""Regret against communication cost in multi-agent bandits: group regret at one round against messages or bits."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -43,15 +44,44 @@ def draw_messages(
         NotLogged: The run has no population.
         RunFolderError: No replication is finished yet.
     """
+    return _draw("messages", opened, agents, environments, log, band, at)
+
+
+def draw_bits(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    at: int | None = None,
+) -> Figure:
+    """Draw mean group regret against the mean number of bits sent, which compares arms with arrays as messages.
+
+    All else is as in `draw_messages`.
+    """
+    return _draw("bits", opened, agents, environments, log, band, at)
+
+
+def _draw(
+    cost: str,
+    opened: Log,
+    agents: Sequence[str] | None,
+    environments: Sequence[str] | None,
+    log: str,
+    band: str,
+    at: int | None,
+) -> Figure:
+    """Draw group regret against a log column that counts communication."""
     log_x, log_y = log_axes(log, "x")
     check_band(band)
     chosen = opened.select(agents, environments)
     cells = [facts for facts in chosen.cells if facts.n_learners is not None]
-    cells = [facts for facts in cells if opened.logs(facts, "messages")]
+    cells = [facts for facts in cells if opened.logs(facts, cost)]
     if not cells:
-        raise NotLogged("this run has no messages to draw: kind 'messages' needs a multi-agent environment")
+        raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
     labels = chosen.agent_labels
-    messages = {facts.cell: opened.evidence(facts, "messages", facts.checkpoint(at))[1] for facts in cells}
+    messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
     names = {
         facts.agent: f"{facts.agent} ({why})" if (why := uncounted[facts.cell]) else facts.agent for facts in cells
@@ -74,14 +104,16 @@ def draw_messages(
     for environment, panel in grid.panels.items():
         if log_x:
             panel.set_xscale("symlog", linthresh=10)
-        panel.set_xlim((-1, 1.5 * farthest) if log_x else (-0.04 * farthest, 1.06 * farthest))
+            panel.set_xlim(-0.3 * math.log10(10 * farthest), 1.5 * farthest**1.03)
+        else:
+            panel.set_xlim(-0.04 * farthest, 1.06 * farthest)
         panel.set_yscale("log" if log_y else "linear")
         if not log_y:
             panel.set_ylim(bottom=0)
-        panel.set_xlabel("messages of all learners")
+        panel.set_xlabel(f"{cost} of all learners")
         panel.set_ylabel("regret of all learners")
         grid.head(environment)
-    return grid.finish(explained(f"regret{moment(cells, at)} against messages", band, most, "bars"))
+    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, most, "bars"))
 
 
 def _draw_point(panel: Any, i: int, name: str, messages: float, regret: Any, band: str) -> None:

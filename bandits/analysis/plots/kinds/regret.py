@@ -1,9 +1,11 @@
-"""Mean cumulative regret against the round, with the lower bound; or another log column."""
+"""Mean cumulative regret against the round, with lower and upper bounds; or another log column."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
+
+import numpy as np
 
 from ....errors import BadParameter
 from ...results.cells import CellInfo, by_environment
@@ -12,7 +14,7 @@ from ...results.tables import environment_notes
 from ..bands import check_band, draw_bands, explained, over_time
 from ..heights import limit_height
 from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
-from ..theory import all_bounds, bound_line, bound_name, constants, stationary
+from ..theory import all_bounds, bound_line, bound_name, constants, stationary, upper_line, upper_name
 from .against import draw_against
 
 if TYPE_CHECKING:
@@ -35,7 +37,7 @@ def draw_regret(
     """Draw mean cumulative regret over the rounds, with a 95 % interval at each round, and the lower bound.
 
     With ``log="auto"`` the time axis is logarithmic if there is a lower bound. The regret of an optimal agent then
-    becomes a straight line with the slope of the bound.
+    becomes a straight line with the slope of the bound. An agent that has a guarantee gets a thin line for it.
 
     With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. Where regret is
     unknown, the reward is drawn. Another ``column`` than regret has no bound. `draw` explains the choices.
@@ -58,6 +60,7 @@ def draw_regret(
     need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
     labels = chosen.agent_labels
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
+    bounds += [upper_name(facts.agent) for facts in _guaranteed(cells, column)]
     groups = by_environment(cells)
     grid = Grid.of(list(groups), [*labels, *bounds])
     for environment, here in groups.items():
@@ -65,6 +68,11 @@ def draw_regret(
         _draw_panel(panel, here, bands, labels, log, column)
         grid.head(environment, constants(all_bounds(here[0], column)))
     return grid.finish(explained(column.replace("_", " "), band, replications), environment_notes(cells))
+
+
+def _guaranteed(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
+    """The cells whose agents have an upper bound on this column."""
+    return [facts for facts in cells if column == "regret" and facts.upper_bound is not None]
 
 
 def _draw_panel(
@@ -76,10 +84,15 @@ def _draw_panel(
         theory[bound.name] = cells[0].bound_at(None, bound)
         mark = "_" if t.size == 1 else None  # a line needs two rounds
         panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
+    upper = {}
+    for facts in _guaranteed(cells, column):
+        height = np.multiply(facts.upper_bound or 0.0, np.log(facts.checkpoints))
+        upper[f"upper bound of {facts.agent}"] = float(height[-1])
+        panel.plot(facts.checkpoints, height, **upper_line(facts.agent, labels.index(facts.agent)))
     panel.set_ylabel(axis_name(column, cells[0]))
     log_t, log_y = log_axes(log, "x" if column == "regret" and stationary(cells[0].bound) else "")
     time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)
     if log_y and any(middle[-1] > 0 for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")
     elif shown and column == "regret":
-        limit_height(panel, shown, theory)
+        limit_height(panel, shown, theory, upper=upper)
