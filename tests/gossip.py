@@ -40,8 +40,8 @@ def talks(name: str) -> bool:
 POPULATION_AGENTS = [
     entry.name for entry in entries("agent") if getattr(entry.target, "plays_population", False) and talks(entry.name)
 ]
-CENTRALISED = ["centralised", "centralised_ucb", "full_sharing"]
-DECENTRALISED = [name for name in POPULATION_AGENTS if name not in CENTRALISED]
+CENTRALISED = ["centralised_ucb", "full_sharing"]
+DECENTRALISED = [name for name in POPULATION_AGENTS if name not in (*CENTRALISED, "centralised")]
 GOSSIP = [name for name in DECENTRALISED if issubclass(lookup("agent", name).target, Phased)]  # UCB in slots
 
 
