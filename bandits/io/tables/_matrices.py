@@ -18,7 +18,7 @@ import numpy as np
 from ...errors import in_one_line
 from .cells import numbers_in
 from .files import content_of
-from .formats import raw_table, rows_in, unpacked
+from .formats import _columnar, rows_in, unpacked
 from .frames import is_frame, pandas_frame
 from .number_files import ENDINGS, _number
 
@@ -65,7 +65,7 @@ def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
     source = source.toarray() if hasattr(source, "toarray") else source
     rows = source.tolist() if isinstance(source, np.ndarray) else source
     if not isinstance(rows, Iterable) or isinstance(rows, Mapping):
-        raise ValueError(f"{name} is a {type(rows).__name__}, expected rows of numbers")
+        raise ValueError(f"{name} must be a matrix, a list of edges, a graph or a file, got a {type(rows).__name__}")
     lines = [(r, list(row) if _is_row(row) else [row]) for r, row in enumerate(rows, start=1)]
     return Matrix(_numbers(name, lines))
 
@@ -81,8 +81,8 @@ def _load(file: str) -> tuple[Any, list[Line]]:
         content = unpacked(content)
         if content.startswith(b"\x93NUMPY"):
             return np.load(io.BytesIO(content), allow_pickle=False), []
-        if content.startswith((b"PAR1", b"ARROW1", b"FEA1")):
-            return raw_table(content, None).frame, []
+        if (frame := _columnar(content)) is not None:
+            return frame, []
         if _EDGE.match(content):
             edges = [line.split(maxsplit=2) for line in content.decode().splitlines() if line.strip()]
             return [[i, j, ast.literal_eval(attributes)] for i, j, attributes in edges], []
