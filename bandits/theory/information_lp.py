@@ -36,6 +36,7 @@ from numpy.typing import ArrayLike
 
 from ..numerics.arrays import FloatArray, IntArray
 from . import simplex, simplex_batch
+from ._small_basis import new_bases, solve_by_bases
 from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex
 
 __all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "lower_bound", "precisions"]
@@ -44,6 +45,7 @@ Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
 _WIDEST = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
+_SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `_small_basis`; noiseless observations exceed it
 
 
 @dataclass(frozen=True)
@@ -165,7 +167,8 @@ def warn_of_zeros(sigma: ArrayLike) -> None:
 class WarmSimplex:
     """Warm-started simplex solver for the allocation LPs of a batch, which are solved again as the estimates change.
 
-    Each lane keeps the tableau of its last program, so that a new estimate mostly costs a check and rarely a step. What
+    Each lane keeps the basis of its last program, so that a new estimate mostly costs a check and a few steps. With few
+    arms it keeps a tableau (`simplex_batch`), and with many the small part of the inverse (`_small_basis`). What
     a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps of
     the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that are never observed
     are left out, as are those of arms that can be observed without noise, for which one play is enough. Every solution
@@ -208,11 +211,14 @@ class WarmSimplex:
         self.state = simplex_batch.new_state(k, size)
         self._room = simplex_batch.new_room(self.state)
         self._status = np.zeros(size, dtype=np.int64)
+        tame = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < precision.min(where=precision > 0, initial=np.inf)
+        self._sides = np.array([transposed, matrix]) if k > simplex_batch._MOST_ARMS and tame else None
+        self._bases = new_bases(k, 0 if self._sides is None else size)  # a saved policy finds them again
 
     @property
     def exchanges(self) -> int:
         """Simplex steps so far, over all lanes."""
-        return int(self.state.age[:, 1].sum())
+        return int(self.state.age[:, 1].sum() + self._bases.exchanges.sum())
 
     def solve(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
         """Write plays per ln T of the listed lanes, 0 for the leader; other lanes stay as they are.
@@ -228,9 +234,18 @@ class WarmSimplex:
         shape = (self._precision.shape[0], self._status.size)
         if means.shape != shape or allocation.shape != shape:
             raise ValueError(f"means and allocation have shapes {means.shape} and {allocation.shape}, expected {shape}")
-        status = self._status[: lanes.size]
-        worst = simplex_batch.solve_listed(self._program, self.state, self._room, means, lanes, allocation, status)
         self.solves += lanes.size
+        status = self._status[: lanes.size]
+        if self._sides is not None:
+            solver = self._program, self._sides, self._bases, self._room[1]
+            if solve_by_bases(*solver, means, lanes, allocation, status) == simplex.SOLVED:
+                return
+            self.restarts += int((status == simplex.RESTARTED).sum())
+            lanes = lanes[status == simplex.FAILED]
+            if not lanes.size:
+                return
+            status = self._status[: lanes.size]
+        worst = simplex_batch.solve_listed(self._program, self.state, self._room, means, lanes, allocation, status)
         if worst == simplex.SOLVED:
             return
         if worst == simplex.INVALID:

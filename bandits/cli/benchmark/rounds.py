@@ -59,6 +59,8 @@ def _measure(workload: Workload, replications: int, horizon: int, repeats: int) 
     n_learners = workload.environment.parameters.get("n_learners", 1)
     if n_learners > 1:
         replications = max(2, min(64, replications // 4))  # what the engine takes for a batch
+    if workload.at_most is not None:
+        replications, horizon = map(min, (replications, horizon), workload.at_most)
     works = {
         "ns_per_run_step": one_batch(workload.environment, workload.agent, replications, horizon),
         "floor_ns": _floor(workload, replications * n_learners),

@@ -26,6 +26,7 @@ class Workload:
         agent, environment: The cell to play.
         with_many_arms: The same environment with `MANY_ARMS`; None where it has a matrix for ten.
         normals, uniforms: Random numbers that one run-step needs: the floor.
+        at_most: Largest batch and horizon, where a round takes microseconds.
     """
 
     name: str
@@ -35,6 +36,7 @@ class Workload:
     with_many_arms: Spec | None = None
     normals: int = 0
     uniforms: int = 0
+    at_most: tuple[int, int] | None = None
 
 
 def _even(low: float, high: float, n_arms: int = 10) -> list[float]:
@@ -64,6 +66,9 @@ _BERNOULLI = _both(lambda n: environment("bernoulli", means=_even(0.1, 0.6, n)))
 _LINEAR = _both(lambda n: environment("linear", n_arms=n, n_features=10))
 _POPULATION = _both(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
 _SPARSE = _side_observations(30)  # so that the program has something to solve
+_LARGE = environment(
+    "gaussian_side_observations", means=_even(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
+)
 
 WORKLOADS = (
     Workload("W1", "Gaussian UCB1, K = 10", agent("ucb1"), *_GAUSSIAN, normals=1),
@@ -72,6 +77,7 @@ WORKLOADS = (
     Workload("W3", "Pooled UCB, all K = 10 arms observed", agent("pooled_ucb"), _side_observations(100), normals=10),
     Workload("W4", "LP tracking, always solving, K = 10", agent("lp_tracking", always_solve=True), _SPARSE, normals=10),
     Workload("W4b", "LP tracking as in the package, K = 10", agent("lp_tracking"), _SPARSE, normals=10),
+    Workload("W4c", "LP tracking, K = 200, dense graph", agent("lp_tracking"), _LARGE, normals=200, at_most=(8, 1000)),
     Workload("W5", "24 learners alone, K = 40", agent("isolated_ucb"), *_POPULATION, uniforms=1),
     Workload("W5b", "24 learners who gossip, K = 40", agent("gosine_context_unaware"), *_POPULATION, uniforms=1),
     Workload("W6", "LinUCB, K = 10, 10 fresh features each", agent("linucb"), *_LINEAR, normals=101),
