@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 from bandits.numerics.kernels import count_pulls
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.theory.information_lp import WarmSimplex
+from bandits.theory.information_lp import Kind, WarmSimplex
 
 from .._checks import check_within
 from ._pooled import PooledPolicy
@@ -28,15 +28,18 @@ class ProgramPolicy(PooledPolicy):
     Attributes:
         pulls: How often each arm was played, int64 (K, B).
         allocation: Last solution of each lane: plays per unit of log t, 0 for the leader, (K, B).
-        solver: The programs of all lanes; exact (Graves-Lai) where the leader does not see itself.
+        solver: The programs of all lanes.
+        program: Which one is solved where the leader does not see itself: the exact (Graves-Lai) or the linear one.
     """
+
+    program: Kind = "graves_lai"
 
     def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
         check_within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
         shape = self.mean.shape
         self.pulls, self.allocation = np.zeros(shape, dtype=np.int64), np.zeros(shape)
-        self.solver = WarmSimplex(self.side.precision, streams.size, gap_floor=gap_floor, kind="graves_lai")
+        self.solver = WarmSimplex(self.side.precision, streams.size, gap_floor=gap_floor, kind=self.program)
         self._some_unseen = bool(self.side.visible.any() and not self.side.visible.all())
 
     def solve(self, lanes: IntArray) -> None:

@@ -1,4 +1,4 @@
-"""LP tracking (AOGSO, derived): an asymptotically optimal agent for Gaussian bandits with side observations.
+"""LP tracking: an asymptotically optimal agent for Gaussian bandits with side observations.
 
 Once every arm has been observed, with the exploration level
 
@@ -16,12 +16,13 @@ With c >= 3 and a best arm that is unique and observes itself, ``limsup regret /
 lower bound, and ``pulls / log T`` tends to its allocation where that is unique. If the leader does not observe itself,
 the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in `agents/side_observations/_tracking.py`.
 
-Provenance: an independent construction with the guarantee stated in [1], not the algorithm of [1]. The algorithm and
-its guarantee are derived in this project. It has not been compared with the pseudo-code of [1].
+Provenance: the algorithm and its guarantee, with the exact constant, are this project's own derivation, which has not
+been reviewed. From [1] come the setting and the lower bound. The algorithm of [1], as recalled, is `atsidakou`; its
+guarantee is a multiple of the bound.
 
 References:
     [1] Atsidakou, Papadigenopoulos, Caramanis, Sanghavi and Shakkottai, "Asymptotically-Optimal Gaussian Bandits with
-        Side Observations", ICML 2022 (the guarantee).
+        Side Observations", ICML 2022 (the setting and the lower bound).
     [2] Combes, Magureanu and Proutiere, "Minimal Exploration in Structured Stochastic Bandits", NeurIPS 2017 (tracking
         the program's solution).
 """
@@ -61,7 +62,7 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
             certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
 
 
-@register_agent("lp_tracking", source="this project (derived); guarantee of Atsidakou et al. (2022)")
+@register_agent("lp_tracking", source="this project (derived)")
 class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal with c >= 3.
 

@@ -7,10 +7,10 @@ Once every arm has been observed, it plays the arm with the largest index
 where O counts the observations of arm j, whichever arm was played, and mean is their plain average. Its regret
 is O(log T), and the constant a sum over a clique cover of the feedback graph rather than over arms ([1], Theorem 1).
 
-Differences from [1], whose observations lie in [0, 1] and have one noise level: ``scale`` is the largest noise level
-with which the arm may be observed, so that the bonus holds for all of its observations; where there is only one level
-this is `pooled_ucb`. Every arm is observed first through its best observer. An arm that does not observe itself is
-handled as `pooled_ucb` handles it.
+For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian ones, which [1] does not have, it is the largest noise
+level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only one
+level this is `pooled_ucb`. Every arm is observed first through its best observer. An arm that does not observe itself
+is handled as `pooled_ucb` handles it.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -37,12 +37,12 @@ class UCBN(PooledUCB):
 
     Args:
         scale: Standard deviation of every observation. Default: for each arm, the largest noise level with which it is
-            observed.
+            observed; 1 for Bernoulli rewards.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         check_within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation")
-        self.scale = scale
+        self.scale = 1.0 if scale is None and _in_unit_interval(problem) else scale
         super().__init__(problem, streams, tie=tie)
 
     def weigh(self) -> FloatArray:
@@ -50,3 +50,10 @@ class UCBN(PooledUCB):
         sees, precision = self.side.sees, self.side.precision
         least = np.where(sees, precision, np.inf).min(axis=0) if self.scale is None else self.scale**-2.0
         return np.where(sees, least, 0.0)
+
+
+def _in_unit_interval(problem: Problem) -> bool:
+    """Whether side observations are only known to lie in [0, 1], and so have the noise level 1/2."""
+    levels = problem.observation_sd
+    bounded = problem.reward_range == (0.0, 1.0) and problem.noise_sd is None
+    return bounded and levels is not None and bool(np.isin(levels, (0.5, np.inf)).all())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Mapping, Sized
+from collections.abc import Collection, Mapping, Sized
 from numbers import Real
 from typing import Any
 
@@ -17,9 +17,13 @@ from .._graphs import Edges, Nodes, is_graph_object, read_graph
 
 __all__ = ["resolve"]
 
+_MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
 
-def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+
+def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS)) -> dict[str, Any]:
     """Replace a file or frame for sigma by its matrix, and a graph by its edges, or with weights by its noise matrix.
+
+    ``meanings`` are the values that the environment allows for ``weights``.
 
     Raises:
         ValueError: The file holds no square matrix, the graph's nodes are not the arms 0..K-1, or the meaning of its
@@ -40,7 +44,7 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     read = read_graph(graph, arms)
     if n_arms is None:
         plain["n_arms"] = read.n
-    return _with_graph(plain, read)
+    return _with_graph(plain, read, meanings)
 
 
 def _square(source: Any, n_arms: int | None) -> list[list[float]]:
@@ -70,7 +74,7 @@ def _are_cliques(graph: Any, directed: bool, n_arms: int | None) -> bool:
     return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
 
 
-def _with_graph(parameters: dict[str, Any], graph: Edges) -> dict[str, Any]:
+def _with_graph(parameters: dict[str, Any], graph: Edges, meanings: Collection[str]) -> dict[str, Any]:
     """The parameters with the graph as sorted pairs, or as a noise matrix if its weights count."""
     directed = _is_directed(graph, parameters.get("directed"))
     edges = graph.edges
@@ -83,13 +87,13 @@ def _with_graph(parameters: dict[str, Any], graph: Edges) -> dict[str, Any]:
             f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "
             "if every arm observes itself, or self_loops=False if only these do."
         )
-    if weights not in (None, "sigma", "precision", "ignore"):
-        raise ValueError(f"weights must be 'sigma', 'precision' or 'ignore', got {weights!r}")
+    allowed = " or ".join(_MEANINGS[meaning] for meaning in meanings)
+    if weights not in (None, *meanings):
+        raise ValueError(f"weights must be {allowed}, got {weights!r}")
     for i, j, weight in edges if weights is None else ():
         if weight != 1.0:
             raise ValueError(
-                f"the edge ({i}, {j}) of the graph has the weight {weight:g}. Say what weights mean: weights='sigma' "
-                "(standard deviations), 'precision' (1 / variance) or 'ignore'."
+                f"the edge ({i}, {j}) of the graph has the weight {weight:g}. Say what weights mean: weights={allowed}."
             )
     if weights in ("sigma", "precision"):
         own = math.inf if self_loops is False else parameters.get("sigma", 1.0)

@@ -74,6 +74,19 @@ class Record:
         enough = np.delete(information, leader) / budget >= 2 / gaps**2
         return self.track(budget, bool(enough.all() and information[leader] / budget >= 2 / gaps.min() ** 2))
 
+    def atsidakou(self, t: int, alpha: float, gamma: float) -> int:
+        mean, information = self.estimate()
+        leader, budget = int(np.argmax(mean)), 4 * alpha * math.log(t)
+        gaps = mean[leader] - mean
+        gaps[leader] = np.delete(gaps, leader).min()
+        if (np.array(self.pulls) / budget @ self.precision >= 2 / gaps**2).all():
+            return leader
+        self.explored += 1
+        if information.min() < self.explored**gamma / (2 * self.sigma.min(axis=0).max() ** 2 * self.n_arms):
+            return self.best_observer(int(np.argmin(information)))
+        short = np.flatnonzero(self.pulls < budget * lower_bound(mean, self.sigma).allocation).tolist()
+        return min(short + [leader] * bool(self.precision[leader].any()), key=lambda i: (self.pulls[i], i != leader))
+
     def ossb(self, t: int) -> int:
         mean, _ = self.estimate()
         wanted = lower_bound(mean, self.sigma, kind="graves_lai").allocation
@@ -97,6 +110,11 @@ RULES = {
     "lp_tracking c=3": (agent("lp_tracking", c=3.0), lambda record, t: record.lp_tracking(t, 3.0)),
     "wgs": (agent("wgs"), lambda record, t: record.wgs(t)),
     "ossb": (agent("ossb"), lambda record, t: record.ossb(t)),
+    "atsidakou": (agent("atsidakou"), lambda record, t: record.atsidakou(t, 4.01, 0.5)),
+    "atsidakou, all steps": (
+        agent("atsidakou", alpha=0.1, gamma=0.95),
+        lambda record, t: record.atsidakou(t, 0.1, 0.95),
+    ),
 }
 
 

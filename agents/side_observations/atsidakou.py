@@ -1,0 +1,65 @@
+"""The LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations, as recalled.
+
+Let ``information[j] = sum_i pulls[i] / sigma[i, j]^2``, and let s be the largest of the arms' least noise levels. With
+alpha > 4 and gamma in (0, 1), once every arm has been observed:
+
+1. if ``pulls / (4 alpha ln t)`` satisfies the constraints of the lower-bound linear program (LP) at the estimates,
+
+       information[j] / (4 alpha ln t) >= 2 / gap[j]^2    for all j, the leader's gap being the smallest of the others,
+
+   play the leader, the arm with the largest mean;
+2. else, if the least information is below ``n^gamma / (2 s^2 K)``, play the best observer of that arm;
+3. else solve the LP at the estimates, and play an arm i with ``pulls[i] < 4 alpha allocation[i] ln t``.
+
+n counts the rounds of steps 2 and 3, the present one included. The theorem is ``limsup regret / ln T <= 4 alpha C``,
+with the LP's value C: optimal up to a constant factor. `wgs` differs in step 2, and in asking only for alpha > 2.
+
+Step 3 leaves a choice: here it is the arm with the fewest pulls. The leader is always a candidate, since its plays cost
+nothing, and so an optimal allocation may give it any large number.
+
+Provenance: as recalled, not checked against the text of [1]. Do not report its regret as that of the authors' code.
+
+References:
+    [1] Atsidakou, Papadigenopoulos, Caramanis, Sanghavi and Shakkottai, "Asymptotically-Optimal Gaussian Bandits with
+        Side Observations", ICML 2022.
+"""
+
+from __future__ import annotations
+
+from bandits.numerics.kernels import log
+from bandits.numerics.streams import Streams
+from bandits.protocol import IntArray, Problem
+from bandits.registry import register_agent
+
+from .._checks import check_positive, check_within
+from ._program import BoolArray
+from ._tracking import TrackingPolicy
+from .wgs import seen_enough
+
+__all__ = ["Atsidakou"]
+
+
+@register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text")
+class Atsidakou(TrackingPolicy):
+    """LP-based algorithm of Atsidakou et al., as recalled: within ``4 alpha`` times the lower bound.
+
+    Args:
+        alpha: Exploration constant; the proof needs more than 4.
+        gamma: Exponent of forced exploration, in (0, 1).
+    """
+
+    program = "lp"
+
+    def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
+        check_positive("alpha", alpha, "the proof needs more than 4")
+        check_within("gamma", gamma, "(0, 1)", "forced exploration grows like n^gamma")
+        super().__init__(problem, streams, a=0.5, b=gamma)
+        self.alpha = alpha
+        visible = self.side.visible
+        self._per_look[visible] = self._per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
+
+    def budget(self, t: int) -> float:
+        return 4.0 * self.alpha * log(float(t))
+
+    def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
+        seen_enough(budget, self.mean, self.width, leader, certain)

@@ -1,0 +1,74 @@
+"""Exp3.G (Alon, Cesa-Bianchi, Dekel and Koren, 2015): exponential weights on any observable feedback graph.
+
+It estimates losses as `exp3_set` does, and mixes in uniform play u on an exploration set U:
+
+    p = (1 - gamma) softmax(-eta loss_sum) + gamma u
+
+An arm is *strongly observable* if it observes itself or all other arms observe it, and *weakly observable* if it is
+observed otherwise. With the independence number alpha, and a set D of d arms that observe all weakly observable ones:
+
+    graph                  U           gamma                           eta            regret, up to logarithms
+    strongly observable    all arms    min(sqrt(1 / (alpha T)), 1/2)   2 gamma        sqrt(alpha T)
+    weakly observable      D           min((d ln(K) / T)^(1/3), 1/2)   gamma^2 / d    d^(1/3) T^(2/3)
+
+Differences from [1]: the smallest D and alpha are NP-hard to find. D is chosen greedily, as is alpha beyond 32 arms.
+
+Provenance: as recalled, not checked against the text of [1].
+
+References:
+    [1] Alon, Cesa-Bianchi, Dekel and Koren, "Online Learning with Feedback Graphs: Beyond Bandits", COLT 2015.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from bandits.errors import UnsupportedProblem
+from bandits.numerics.kernels import log, power
+from bandits.numerics.streams import Streams
+from bandits.protocol import Problem
+from bandits.registry import register_agent
+
+from .._checks import check_positive, check_within, known_horizon
+from ..adversarial._adversarial import exponential_weights
+from ._graph_losses import GraphLossEstimator, dominating_set, independence_number
+
+__all__ = ["Exp3G"]
+
+
+@register_agent("exp3_g", source="Alon, Cesa-Bianchi, Dekel and Koren (2015), as recalled")
+class Exp3G(GraphLossEstimator):
+    """Exp3.G: exponential weights with explicit exploration, on any observable graph; for rewards in [0, 1].
+
+    Args:
+        gamma: Share of uniform play on the exploration set, in (0, 1]. Default: that of the proof.
+        eta: Learning rate. Default: that of the proof, for this gamma.
+    """
+
+    def __init__(
+        self, problem: Problem, streams: Streams, *, gamma: float | None = None, eta: float | None = None
+    ) -> None:
+        check_within("gamma", gamma, "(0, 1]", "it is the share of exploration")
+        check_positive("eta", eta, "leave it out for the rate of the proof")
+        super().__init__(problem, streams)
+        sees, n_arms = self._sees, problem.n_arms
+        for arm in np.flatnonzero(~sees.any(axis=0)):
+            raise UnsupportedProblem(f"needs an observable graph, but no arm observes arm {arm}: add an edge to it")
+        weak = ~sees.diagonal() & (sees.sum(axis=0) < n_arms - 1)
+        explored = dominating_set(sees, weak) or list(range(n_arms))
+        if gamma is None:
+            horizon = known_horizon(problem, "to choose its share of exploration", "pass gamma=")
+            if weak.any():
+                gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
+            else:
+                gamma = min(math.sqrt(1.0 / (independence_number(sees) * horizon)), 0.5)
+        self.gamma, self.eta = gamma, eta or (gamma * gamma / len(explored) if weak.any() else 2.0 * gamma)
+        self._exploration = np.zeros((n_arms, 1))
+        self._exploration[explored] = gamma / len(explored)
+
+    def distribution(self, t: int) -> None:
+        exponential_weights(self.loss_sum, self.eta, 0.0, self.p)
+        self.p *= 1.0 - self.gamma
+        self.p += self._exploration

@@ -1,0 +1,54 @@
+"""Exp3-SET (Alon, Cesa-Bianchi, Gentile, Mannor, Mansour and Shamir, 2017): exponential weights on a feedback graph.
+
+Plays arm i with probability
+
+    p[i] = exp(-eta loss_sum[i]) / sum_j exp(-eta loss_sum[j])
+
+and adds ``loss[j] / P[j]`` to the estimated cumulative loss of every arm j that it observes, where P[j] is the
+probability of observing j. On an undirected graph with self-loops and independence number alpha, the rate
+``eta = sqrt(2 ln(K) / (alpha T))`` gives an expected regret of at most ``sqrt(2 alpha T ln K)``, for any losses in
+[0, 1] that do not react to the actions. Without edges this is EXP3, and on the complete graph it is Hedge.
+Without self-loops its regret can be linear: use `exp3_g`.
+
+Provenance: as recalled, not checked against the text of [1].
+
+References:
+    [1] Alon, Cesa-Bianchi, Gentile, Mannor, Mansour and Shamir, "Nonstochastic Multi-Armed Bandits with
+        Graph-Structured Feedback", SIAM Journal on Computing 46 (2017).
+"""
+
+from __future__ import annotations
+
+import math
+
+from bandits.numerics.kernels import log
+from bandits.numerics.streams import Streams
+from bandits.protocol import Problem
+from bandits.registry import register_agent
+
+from .._checks import check_positive, known_horizon
+from ..adversarial._adversarial import exponential_weights
+from ._graph_losses import GraphLossEstimator, independence_number
+
+__all__ = ["Exp3SET"]
+
+
+@register_agent("exp3_set", source="Alon et al. (2017), as recalled")
+class Exp3SET(GraphLossEstimator):
+    """Exp3-SET: exponential weights on a feedback graph with self-loops; for rewards in [0, 1].
+
+    Args:
+        eta: Learning rate. Default: that of the proof, ``sqrt(2 ln(K) / (alpha T))``. The independence number alpha is
+            exact up to 32 arms, and a greedy lower bound for more.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None) -> None:
+        check_positive("eta", eta, "leave it out for sqrt(2 ln(K) / (alpha T))")
+        super().__init__(problem, streams)
+        if eta is None:
+            horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
+            eta = math.sqrt(2.0 * log(problem.n_arms) / (independence_number(self._sees) * horizon))
+        self.eta = eta
+
+    def distribution(self, t: int) -> None:
+        exponential_weights(self.loss_sum, self.eta, 0.0, self.p)

@@ -1,0 +1,130 @@
+"""Bernoulli bandits on a feedback graph: playing an arm also reveals the rewards of its out-neighbours.
+
+In round t every arm j draws ``X[t, j] = 1`` with probability ``means[j]``, else 0, independently over rounds and arms.
+Playing arm i earns X[t, i], and reveals X[t, j] for every edge from i to j. Without a self-loop the reward is not
+observed: it is 0 in the feedback and in the log.
+
+Rewards in [0, 1] are sub-Gaussian with 1/2. So agents get a noise matrix with 1/2 on every edge, and those for Gaussian
+side observations can play, too. They are not asymptotically optimal here.
+
+With gaps D and the best mean m, every consistent policy has ``liminf regret(T) / ln T >= C``, where
+
+    C = min  sum_i D[i] c[i]    subject to    sum of c[i] over the i that observe j >= 1 / kl(means[j], m)
+
+for every suboptimal arm j. It is the Graves-Lai constant if the best arm is unique and observes itself.
+
+Provenance: the setting and the bound are from memory of [1] and [2], not checked against their texts.
+
+References:
+    [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
+    [2] Buccapatnam, Eryilmaz and Shroff, "Stochastic Bandits with Side Observations on Networks", SIGMETRICS 2014.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.numerics.arrays import empty
+from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.streams import Streams
+from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_environment
+from bandits.theory.information_lp import gaps, lower_bound
+
+from .._base import BaseEnvironment
+from ..stochastic.bernoulli import bernoulli_lai_robbins, probabilities
+from ._feedback_graph import Graph, instance, resolve
+
+__all__ = ["BernoulliSideObservations"]
+
+
+@kernel
+def reveal(
+    means: FloatArray, seen_by: NDArray[np.bool_], action: IntArray, uniforms: FloatArray, observations: FloatArray
+) -> None:
+    """Write the rewards (K, B) that the actions reveal, else 0; seen_by (K, K) has a row for each arm seen."""
+    for j in range(means.size):
+        for b in range(action.size):
+            observations[j, b] = seen_by[j, unsigned(action[b])] & (uniforms[j, b] < means[j])
+
+
+@register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
+class BernoulliSideObservations(BaseEnvironment):
+    """Bernoulli bandit on a feedback graph: an arm also reveals the rewards of its out-neighbours.
+
+    Args:
+        graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
+            cliques, an adjacency matrix, a file, or a networkx graph.
+        means: Success probability of each arm. Default: drawn uniformly from [0, 1].
+        directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
+        n_arms: Number of arms K, if neither ``means`` nor the graph gives it.
+        density: Probability of each directed edge, for the graph "random".
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn.
+        self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
+            true, but it must be given for an adjacency matrix in which only some arms have one.
+        weights: "ignore", to accept a graph with edge weights, which have no meaning here.
+    """
+
+    examples = (
+        {"means": [0.5, 0.7, 0.4, 0.3], "graph": [[0, 1], [2, 3]]},
+        {"means": [0.2, 0.7, 0.5], "graph": "revealing", "self_loops": False},
+    )
+
+    @staticmethod
+    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Replace a graph in any form by its edges."""
+        return resolve(parameters, meanings=("ignore",))
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        graph: Graph,
+        means: Sequence[float] | None = None,
+        directed: bool = False,
+        n_arms: int | None = None,
+        density: float | None = None,
+        draw: int = 0,
+        self_loops: bool | None = None,
+        weights: Literal["ignore"] | None = None,
+    ) -> None:
+        self.means, levels = instance(means, 0.5, graph, directed, n_arms, density, draw, self_loops, weights)
+        probabilities(self.means[:, None])
+        self.sees = np.isfinite(levels)
+        self._seen_by = np.ascontiguousarray(self.sees.T)
+        self._gaps = self.means.max() - self.means
+        self._stream, self._lanes = streams.reward, np.arange(streams.size)
+        self._observations = empty((self.means.size, streams.size))
+        self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
+        self.problem = Problem(n_arms=self.means.size, reward_range=(0.0, 1.0), observation_sd=levels)
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        seen = self._observations
+        reveal(self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
+        return Feedback(seen[action, self._lanes], self._gaps[action], seen)
+
+    def best_action(self, t: int) -> IntArray:
+        """For the oracle: arm with the largest mean, the lowest of equals, shape (B,)."""
+        return self._best
+
+    def gap_of(self, t: int, action: IntArray) -> FloatArray:
+        """How far the mean of an arm lies below the best, for an arm of each replication: (B,)."""
+        gap: FloatArray = self._gaps[action]
+        return gap
+
+    def bound(self) -> Bound | None:
+        """Lower bound on the asymptotic regret per log T of a consistent policy; None if an arm is never observed.
+
+        It is the Gaussian program at the variances for which ``2 variance / gap^2 = 1 / kl``.
+        """
+        gap = gaps(self.means)
+        sd = np.sqrt(gap * bernoulli_lai_robbins(self.means[:, None])[:, 0] / 2.0)
+        least = lower_bound(self.means, np.where(self.sees, sd, np.inf))
+        if not np.isfinite(least.value):
+            return None
+        name = "Graves-Lai bound" if self.sees.diagonal()[gap == 0].all() else "relaxed Graves-Lai bound"
+        return Bound(name, np.array([least.value]), allocation=np.where(gap > 0, least.allocation, np.nan))
