@@ -7,9 +7,10 @@ import re
 from typing import Any, Literal, get_type_hints
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, argmax, argmax_random
+from bandits.numerics.kernels import HUGE, argmax, argmax_random, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -57,10 +58,21 @@ def _explained(cls: type) -> dict[str, str]:
     return {entry.partition(":")[0].strip(): entry for entry in re.split(r"\n(?= {4}\S)", args) if entry}
 
 
+@kernel
+def _lowest_where(absent: NDArray[np.bool_], index: FloatArray) -> None:
+    for k in range(index.shape[0]):
+        for b in range(index.shape[1]):
+            index[k, b] = -HUGE if absent[k, b] else index[k, b]
+
+
 def leave_out(problem: Problem, t: int, index: FloatArray) -> None:
     """Give arms that are not there in round t an index (K, B) below all others."""
-    if problem.absent is not None:
-        np.copyto(index, -HUGE, where=problem.absent(t))
+    if problem.absent is None:
+        return
+    if (absent := problem.absent(t)).shape == index.shape:
+        _lowest_where(absent, index)  # NumPy would branch on every entry
+    else:
+        np.copyto(index, -HUGE, where=absent)
 
 
 class ScorePolicy(Family):

@@ -47,6 +47,37 @@ class Context:
     parameter_norm: float | None = None
 
 
+class GrowingArms:
+    """An `Arms.absent` for action sets that only grow, so that an absent arm has never been played.
+
+    Any agent can call it. One whose fast path ignores ``absent`` can `subscribe` instead, and keep absent arms in a
+    state in which they never win.
+
+    Args:
+        absent: The arms that are absent at first, bool (K, B).
+    """
+
+    def __init__(self, absent: NDArray[np.bool_]) -> None:
+        self._absent = absent
+        self._callbacks: list[Callable[[NDArray[np.bool_], NDArray[np.bool_]], None]] = []
+
+    def __call__(self, t: int) -> NDArray[np.bool_]:
+        """The arms that are absent now, bool (K, B)."""
+        return self._absent
+
+    def subscribe(self, callback: Callable[[NDArray[np.bool_], NDArray[np.bool_]], None]) -> None:
+        """Call ``callback(absent, added)``, both bool (K, B), now and whenever arms are added."""
+        self._callbacks.append(callback)
+        callback(self._absent, np.zeros_like(self._absent))
+
+    def add(self, arms: NDArray[np.bool_]) -> None:
+        """Make these arms available from now on, bool (K, B)."""
+        if (added := arms & self._absent).any():
+            self._absent = self._absent & ~added
+            for callback in self._callbacks:
+                callback(self._absent, added)
+
+
 @dataclass(frozen=True, kw_only=True)
 class Arms:
     """The action space of a problem.

@@ -62,11 +62,12 @@ class GossipWrapper:
         gamma: Largest probability that "random" sets miss a bandit's best arm.
 
     Attributes:
-        active: The active sets, bool (K, N, B).
+        learners: The copies of the agent, each with its active set.
         pulls: How often each learner has played each arm, (K, N, B).
         remarks: Warnings that are shown before the run.
     """
 
+    examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
     uses_horizon = True  # only for a learner that declares it, too
 
@@ -87,13 +88,13 @@ class GossipWrapper:
         self.network, design = required(problem.network, "network"), required(problem.design, "design")
         n_arms, n_learners = problem.n_arms, design.rank.size
         lists, size = active_lists(design, streams, n_arms, sticky, sticky_size, gamma, dynamic=0)
-        self.active = np.zeros((n_arms, n_learners, streams.size), dtype=np.bool_)
-        np.put_along_axis(self.active, np.atleast_3d(lists).swapaxes(0, 1), True, axis=0)
-        self.pulls = np.zeros(self.active.shape, dtype=np.int64)
-        self.learners = copies_of(learner, problem, streams, n_learners, active=self.active)
+        first = np.zeros((n_arms, n_learners, streams.size), dtype=np.bool_)
+        np.put_along_axis(first, np.atleast_3d(lists).swapaxes(0, 1), True, axis=0)
+        self.pulls = np.zeros(first.shape, dtype=np.int64)
+        self.learners = copies_of(learner, problem, streams, n_learners, active=first)
         self._phase_end, self._growth = first_phase, growth
         self._arms = np.arange(n_arms)[:, None, None]
-        self._sticky = self.active | (sticky == "random")  # how likely random sets are to cover is remarked instead
+        self._sticky = first | (sticky == "random")  # how likely random sets are to cover is remarked instead
         miss = miss_probability(design, n_arms, size)
         warning = f"random sticky sets of {size} arms miss some bandit's best arm with probability at most {miss:.6g}"
         self.remarks = [warning] if sticky == "random" else []
@@ -109,8 +110,7 @@ class GossipWrapper:
             self.network.pull(t, offers=self.pulls.argmax(axis=0))
             self._phase_end = math.ceil(self._growth * t)
         for message in self.network.arrivals(t):
-            self.active |= self._arms == message.arm
-            self.learners.restrict(self.active)
+            self.learners.activate(self._arms == message.arm)
 
     def holds(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its active set: shape (N, B)."""

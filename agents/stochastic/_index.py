@@ -14,10 +14,12 @@ from functools import cache, partial
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, argmax, inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
+from bandits.problem import GrowingArms
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 
 from .._policy import ScorePolicy, Tie
@@ -80,6 +82,21 @@ def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
     return any_unplayed
 
 
+@kernel
+def _largest_present(
+    index: FloatArray, pulls: FloatArray, absent: NDArray[np.bool_], action: IntArray, best: FloatArray
+) -> None:
+    """`unplayed_first`, `leave_out` and `argmax` in one pass: where arms stay absent, some stay unplayed for ever."""
+    for b in range(action.size):
+        best[b] = -np.inf
+    for k in range(index.shape[0]):
+        for b in range(action.size):
+            value = HUGE if pulls[k, b] == 0.0 else index[k, b]
+            better = (not absent[k, b]) & ((value > best[b]) | (best[b] == -np.inf))
+            best[b] = value if better else best[b]
+            action[b] = k if better else action[b]
+
+
 class IndexPolicy(ScorePolicy):
     """Play the arm with the largest index.
 
@@ -112,6 +129,9 @@ class IndexPolicy(ScorePolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.index(t, self._index)
+        if self._tie is None and isinstance(absent := self._problem.absent, GrowingArms):
+            _largest_present(self._index, self.pulls, absent(t), self._action, self._best)
+            return self._action
         if self._unplayed:
             self._unplayed = unplayed_first(self._index, self.pulls)
         return self.largest(t, self._index)

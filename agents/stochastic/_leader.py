@@ -15,13 +15,16 @@ mark bounds the old leader, which saves a comparison.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, inline, lane_of, lean_kernel, unsigned
-from bandits.protocol import FloatArray, IntArray
+from bandits.problem import GrowingArms
+from bandits.protocol import FloatArray, IntArray, Problem
 
 from ._index import add_reward
 
@@ -40,6 +43,7 @@ __all__ = [
 MARGIN = 1e-13  # more than the rounding of a bound
 _UNPLAYED = 3.0  # above every index
 _PLAYED = 2.0  # an arm whose record has changed: nothing is known of its index
+_ABSENT = -1.0  # below every index
 _MARK = 0.25  # where the mark lies between the second largest index and the largest
 _COMPARISONS = 4  # with marks, before indices are computed
 _VECTOR = 8  # comparisons are made in multiples of this: a vectorised loop would take the rest one by one
@@ -83,9 +87,21 @@ class Leaders:
 
     def __init__(self, lead_type: Any, n_arms: int, size: int) -> None:
         self._lead = zeros((len(lead_type._fields), 1, size))  # the engine would take the rows of a matrix for arms
-        self._lead[lead_type._fields.index("limit")] = -HUGE
+        self._limit = lead_type._fields.index("limit")
+        self._lead[self._limit] = -HUGE
         self._behind, rows = zeros(1, np.int64), zeros((11, size + -size % _VECTOR))
         self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO))
+
+    def follow_arms(self, problem: Problem, known: Unnamed) -> bool:
+        """Keep absent arms below all others, if the set of arms only grows; return whether it does."""
+        if isinstance(problem.absent, GrowingArms):
+            problem.absent.subscribe(partial(self._admit, Known(*known)))
+        return isinstance(problem.absent, GrowingArms)
+
+    def _admit(self, known: Known, absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
+        for bound in (known.least, known.anchor):
+            bound[absent], bound[added] = _ABSENT, _UNPLAYED
+        self._lead[self._limit, 0, added.any(axis=0)] = -HUGE
 
     def state(self, agent: Any) -> Unnamed:
         """The arguments that both kernels begin with."""

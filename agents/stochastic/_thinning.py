@@ -31,14 +31,17 @@ from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import argmax, copy_vector, exp, kernel, log
+from bandits.numerics.kernels import HUGE, argmax, copy_vector, exp, kernel, log
 from bandits.numerics.philox import UNIFORM_SERIES, Key, gamma_at, uniform_at, uniform_of_round, uniform_pair
 from bandits.numerics.streams import Stream, gamma_first_trials
+from bandits.problem import GrowingArms
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._policy import leave_out
 
-__all__ = ["BetaRace", "log_beta"]
+__all__ = ["NEVER_WINS", "BetaRace", "log_beta"]
+
+NEVER_WINS = (1.0, 2.0, -1.0, HUGE)  # a, b, mean and log B(a, b) of a variable that never leads, and has a reach of 0
 
 
 def log_beta(a: float, b: float) -> float:
@@ -221,7 +224,8 @@ class BetaRace:
 
     Args:
         stream: Where the random numbers come from.
-        problem: What is played. Where arms are not always there, every variable is drawn.
+        problem: What is played. With sleeping arms, every variable is drawn. With `GrowingArms`, the caller must give
+            absent arms the values of `NEVER_WINS`.
         thinned: Use the thinning above, which needs every a, b >= 1; else draw every variable.
 
     Attributes:
@@ -232,7 +236,7 @@ class BetaRace:
         n_arms, size = problem.n_arms, stream.size
         n_pairs = n_arms * size
         self._stream, self._shape, self._problem = stream, (n_arms, size), problem
-        self.thinned = thinned and problem.absent is None
+        self.thinned = thinned and (problem.absent is None or isinstance(problem.absent, GrowingArms))
         self._scratch, self._sample = np.empty((2, n_pairs)), np.empty((2, n_pairs))
         self._full = np.array([np.tile(np.arange(size), n_arms), np.repeat(np.arange(n_arms), size)])
         leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm

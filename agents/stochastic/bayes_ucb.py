@@ -169,6 +169,8 @@ class BayesUCB(IndexPolicy):
         horizon = problem.horizon or 1
         self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
         self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
+        if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
+            self._needs_every_index = False
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""

@@ -222,6 +222,8 @@ class KLUCB(IndexPolicy):
         self.sd = noise_or_unit_interval(problem)
         self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
         self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
+        if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
+            self._needs_every_index = False
 
     def base(self, t: int) -> float:
         """Part of the budget that depends on the round only."""

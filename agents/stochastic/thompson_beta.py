@@ -24,16 +24,18 @@ from functools import partial
 from typing import Any, Literal
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
+from bandits.problem import GrowingArms
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import check_prior
 from ._rewards import need_unit_interval
-from ._thinning import BetaRace, log_beta
+from ._thinning import NEVER_WINS, BetaRace, log_beta
 
 __all__ = ["ThompsonBeta"]
 
@@ -125,6 +127,12 @@ class ThompsonBeta:
         self.log_norm = np.full(shape, log_beta(a, b))
         self._stream = streams.agent
         self._race = BetaRace(streams.agent, problem, thinned=sampler == "thinned" and min(a, b) >= 1.0)
+        if isinstance(problem.absent, GrowingArms):
+            problem.absent.subscribe(partial(self._admit, (a, b, a / (a + b), log_beta(a, b))))
+
+    def _admit(self, prior: tuple[float, ...], absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
+        for values, never, first in zip((*self.shapes, self.mean, self.log_norm), NEVER_WINS, prior, strict=True):
+            values[absent], values[added] = never, first
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self._race.choose(t, self.shapes, self.mean, self.log_norm)

@@ -86,6 +86,7 @@ class ThompsonGaussian:
     """
 
     changes_played_arm_only = True
+    leaves_out_arms = True
     ignores_context = True
     remembers = ()
 
@@ -94,13 +95,17 @@ class ThompsonGaussian:
         self.scale = noise_scale(problem, scale)
         self.mean, self.pulls = zeros(shape), zeros(shape)
         self.width = full(shape, HUGE)
-        self._key = streams.agent.key
+        self._key, self._absent = streams.agent.key, problem.absent
         self._normals = empty((2, streams.size))
         self._action = empty(streams.size, np.int64)
         self._best = empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)
+        mean, width = self.mean, self.width
+        if self._absent is not None:
+            absent = self._absent(t)
+            mean, width = np.where(absent, -np.inf, mean), np.where(absent, 0.0, width)
+        choose(self._key, mean, width, self._normals, self._best, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -109,7 +114,9 @@ class ThompsonGaussian:
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         absorb(self.mean, self.pulls, self.width, self.scale, t, action, reward, lanes)
 
-    def round_kernels(self, last: int) -> RoundKernels:
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        if self._absent is not None:
+            return None
         return RoundKernels(
             partial(choose, self._key, self.mean, self.width, self._normals, self._best),
             partial(absorb, self.mean, self.pulls, self.width, self.scale),

@@ -7,6 +7,9 @@ probability ``means[k]``. Two or more on one arm collide: they get 0 and observe
 Regret is measured against the N best arms with one player on each. Each player is compared with 1 / N of their total
 mean, so the regret of one player can be negative, but the sum cannot.
 
+A single-learner agent plays as N independent copies, which see a collision only as a reward of 0 ("selfish" in [1]).
+Copies of a deterministic agent choose alike and collide in every round: give an index policy ``tie="random"``.
+
 References:
     [1] Besson and Kaufmann, "Multi-Player Bandits Revisited", ALT 2018.
 """
@@ -68,6 +71,11 @@ class Channels(BaseEnvironment):
         paid = uniforms_of_places(self._noise, t, self._draws) < mean
         self.collisions += met
         return Feedback(paid.astype(np.float64), self._share - mean, met.astype(np.float64))
+
+    def best_action(self, t: int) -> IntArray:
+        """The N best arms, one for each player: int64 (N, B)."""
+        best = np.argsort(-self.means, axis=0, kind="stable")[: len(self.collisions)]
+        return np.broadcast_to(best, self.collisions.shape).copy()
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Column ``collisions``: the number of collisions of each player so far."""

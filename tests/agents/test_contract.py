@@ -17,7 +17,18 @@ from functools import cache
 
 import numpy as np
 import pytest
-from agent_rules import CHECKS, FOR_VARIANTS, HORIZON, SEED, build, cell_of, keeps, play, same_in_two_batches
+from agent_rules import (
+    CHECKS,
+    FOR_VARIANTS,
+    HORIZON,
+    SEED,
+    assert_survives_pickling,
+    build,
+    cell_of,
+    keeps,
+    play,
+    same_in_two_batches,
+)
 
 from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
@@ -297,6 +308,28 @@ def test_it_plays_valid_arms_in_any_batch_on_the_other_instances(entry: Entry):
 def test_it_keeps_the_rules_with_other_parameters(spec: Spec):
     for cell in one_of_each(cells_of(spec, (UnsupportedProblem, BadParameter))):  # some go with another parameter
         keeps(cell, *FOR_VARIANTS)
+
+
+# --- as the learner of a multi-agent algorithm; independent copies are among the cells above
+
+TEAM = environment("collaborative", n_learners=5, n_bandits=2, n_arms=7, delay=1)  # three learners and two
+
+
+@every_agent
+def test_it_keeps_the_rules_inside_every_wrapper_that_accepts_it(entry: Entry):
+    """All that play as independent copies can be centralised, and can gossip if they leave out arms."""
+    learner = declared(entry)[0]
+    plays = can_play(cell_of(TEAM, learner)) and not entry.abilities.plays_population and not entry.abilities.is_oracle
+    wrappers = [
+        (agent("centralised"), plays),
+        (agent("gossip", first_phase=3), plays and entry.abilities.leaves_out_arms),
+    ]
+    for wrapper, accepts in wrappers:
+        cell = cell_of(TEAM, wrapper.with_parameters(learner=learner))
+        assert can_play(cell) == accepts, cell.label
+        if accepts:
+            plays_valid_arms(cell)
+            keeps(cell, assert_survives_pickling)
 
 
 # --- what it is told

@@ -13,10 +13,11 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...errors import BadParameter, UnsupportedProblem
+from ...errors import BadParameter, PlayError, UnsupportedProblem
 from ...numerics.arrays import IntArray, empty
+from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
-from ...problem import Population
+from ...problem import GrowingArms, Population
 from ...protocol import Agent, Feedback, Problem, method
 from ..validation import RoundValidator
 
@@ -28,6 +29,15 @@ _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key sched
 _NOT_PER_LEARNER = {"n_places": "slates", "box": "points", "budgets": "budgets", "observation_sd": "side observations"}
 
 
+@kernel
+def _first_absent(action: IntArray, absent: BoolArray) -> int:
+    """First lane whose arm is absent, or -1."""
+    for b in range(action.size):
+        if absent[unsigned(action[b]), b]:
+            return b
+    return -1
+
+
 class Copies:
     """Plays n copies of an agent in each replication; actions and rewards are (n, B).
 
@@ -36,7 +46,7 @@ class Copies:
         problem: The multi-agent problem.
         streams: Random streams of the batch.
         n: Number of copies.
-        active: The arms that each copy may play, bool (K, n, B), until `restrict` changes them; None for all.
+        active: The arms that each copy may play, bool (K, n, B), until `activate` adds more; None for all.
         family: Sets of copies with different numbers here have independent random numbers.
 
     Attributes:
@@ -59,12 +69,12 @@ class Copies:
         for field, what in _NOT_PER_LEARNER.items():
             if getattr(problem, field) is not None:
                 raise UnsupportedProblem(f"copies of an agent cannot play a multi-agent environment with {what}")
+        if active is not None and problem.absent is not None:
+            raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
         if (end := streams.first + streams.size) * n > 2**32:
             raise BadParameter(f"{n} learners in {end:,} replications exceed 2^32 random streams: use fewer of either")
         self._n, self._outer, lanes = n, problem, n * streams.size
-        self._inactive: BoolArray | None = None
-        if active is not None:
-            self.restrict(active)
+        self._inactive = None if active is None else GrowingArms(~self._by_lane(active))
         self._action = empty((n, streams.size), np.int64)
         self._played, self._feedback = empty(lanes, np.int64), Feedback(empty(lanes), np.full(lanes, np.nan))
         alone = self._problem_of_one()
@@ -78,6 +88,8 @@ class Copies:
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose an arm for each copy: int64, shape (n, B). The copies of a replication see the same context."""
         action = self._validator.action(self.agent.act(t, None if context is None else self._repeated(context)))
+        if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
+            raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
         self._action[:] = self._by_copy(action)
         return self._action
 
@@ -89,22 +101,22 @@ class Copies:
             self._pending(t, self._played)
         self.agent.update(t, self._played, self._feedback)
 
-    def restrict(self, active: BoolArray) -> None:
-        """From now on, arms outside ``active`` (K, n, B) are sleeping arms; for copies that began with such a set."""
-        self._inactive = np.ascontiguousarray(~active.transpose(0, 2, 1)).reshape(len(active), -1)
+    def activate(self, arms: BoolArray) -> None:
+        """Add arms, bool (K, n, B), to the active sets."""
+        if self._inactive is not None:
+            self._inactive.add(self._by_lane(arms))
 
     def holds(self, arm: IntArray) -> BoolArray:
         """Whether each copy may play the arm named for it, (n,): shape (n, B)."""
         if self._inactive is None:
             return np.ones(self._action.shape, dtype=np.bool_)
-        return ~self._inactive.reshape(len(self._inactive), -1, self._n)[arm, :, np.arange(self._n)]
+        return ~self._inactive(0).reshape(self._outer.n_arms, -1, self._n)[arm, :, np.arange(self._n)]
 
     def _problem_of_one(self) -> Problem:
         """The problem as a copy sees it, with what is given per replication repeated for its lanes."""
         outer = self._outer
         changes: dict[str, Any] = dict.fromkeys(field.name for field in dataclasses.fields(Population))
-        if outer.absent is not None or self._inactive is not None:
-            changes["absent"] = self._absent
+        changes["absent"] = self._inactive if outer.absent is None else self._absent
         if outer.best_action is not None:
             changes["best_action"] = self._best_action
         if outer.context is not None and (features := outer.context.features) is not None and features.shape[-1] > 1:
@@ -112,9 +124,7 @@ class Copies:
         return dataclasses.replace(outer, informed_action=None, best_single_arm=None, **changes)
 
     def _absent(self, t: int) -> BoolArray:
-        if self._outer.absent is None:
-            assert self._inactive is not None  # one of the two is there
-            return self._inactive
+        assert self._outer.absent is not None  # see `_problem_of_one`
         absent = self._outer.absent(t)
         return absent if absent.shape[1] == 1 else self._repeated(absent)
 
@@ -125,6 +135,10 @@ class Copies:
     def _by_copy(self, lanes: NDArray[Any]) -> NDArray[Any]:
         """A view of (n B,) as (n, B)."""
         return lanes.reshape(-1, self._n).T
+
+    def _by_lane(self, values: NDArray[Any]) -> NDArray[Any]:
+        """(.., n, B) as (.., n B)."""
+        return np.ascontiguousarray(values.swapaxes(-1, -2)).reshape(*values.shape[:-2], -1)
 
     def _repeated(self, values: NDArray[Any]) -> NDArray[Any]:
         """(.., B) as (.., n B)."""
