@@ -3,7 +3,8 @@
 Each bandit has one table of pulls and means, which all its learners share. In every round all of them choose with the
 table as of the round's start, and so play the same arm, the first of equals; with ``stagger`` they play in turn, in the
 order of learners, and each sees the rewards of those before it. Regret per bandit is O(sum of alpha / gap * log T),
-whatever the number of its learners, plus a cost of acting at the same time.
+whatever the number of its learners, plus a cost of acting at the same time. The agent `centralised` plays in turn with
+any other rule, whose logarithm then counts rewards, not rounds.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023

@@ -4,7 +4,8 @@ In multi-player bandits with collisions, this is "selfish UCB" with ``alpha=2`` 
 ties alike, they would collide in every round.
 
 It is the no-communication baseline: the regret of each learner is at most ``sum of 4 alpha / gap * log T`` plus a
-constant, and the group's N times that, however many share a bandit.
+constant, and the group's N times that, however many share a bandit. Up to rounding of the index, it plays as the
+independent copies of ``ucb_alpha`` do, with the same alpha and, for Gaussian rewards, a ``scale`` of 2 sd.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent

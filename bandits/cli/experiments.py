@@ -7,6 +7,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import Any, NoReturn
 
+from .._text.labels import split
 from ..errors import BadParameter, UsageError
 from ..io.plugins import load_plugin
 from ..neural.experiment import NeuralExperiment
@@ -136,7 +137,7 @@ def parse_assignment(text: str) -> tuple[str, Any]:
         raise BadParameter(f"expected NAME.PARAM=VALUE, such as ucb1.c=2.0, got '{text}'")
     value = _number_or_word(typed)
     if isinstance(value, str) and value[:1] == "[" and value.count("[") == 1 and value[-1] == "]" and '"' not in value:
-        return target, [_number_or_word(word.strip(" '")) for word in value[1:-1].split(",")]
+        return target, [_number_or_word(word.strip(" '")) for word in split(value[1:-1])]
     return target, value
 
 

@@ -295,10 +295,10 @@ def _without_files(spec: Spec) -> dict[str, Any]:
     resolve = method(target, "resolve") or dict
     try:
         given = {name: plain(value) for name, value in resolve(spec.given).items()}
-        given |= {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
-        return given if spec.kind != "environment" or "delay" in _keywords(target) else Arrivals.resolve(given)
+        given = given if spec.kind != "environment" or "delay" in _keywords(target) else Arrivals.resolve(given)
     except (ValueError, TypeError) as error:
         raise BadParameter(f"{spec.kind} '{spec.name}': {error}") from error
+    return given | {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
 
 
 def _resolve(spec: Spec) -> dict[str, Any]:
@@ -318,7 +318,7 @@ def _resolve(spec: Spec) -> dict[str, Any]:
                 f"{spec.kind} '{spec.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
             )
     resolved = {}
-    then = spec.defaults or {}
+    then = {} if spec.defaults is None else {**getattr(target, "former_defaults", {}), **spec.defaults}
     for name, parameter in accepted.items():
         where = f"{spec.kind} '{spec.name}': {name}"
         if name in spec.given:

@@ -22,6 +22,7 @@ from bandits import (
     simulate,
 )
 from bandits.cli.agent_names import choose_agents, read_agents
+from bandits.cli.experiments import parse_assignment
 from bandits.errors import BadParameter, PlayError, UnknownName, UnsupportedProblem
 from bandits.problem import GrowingArms
 from bandits.simulation.cell import Cell
@@ -121,6 +122,13 @@ def test_gossip_lies_between_independent_and_centralised_learners():
     assert found.high["centralised"] < found.low["gossip"] < found.high["gossip"] < found.low["imed"]
 
 
+@pytest.mark.parametrize("rewards", ["bernoulli", "gaussian"])
+def test_isolated_ucb_plays_as_independent_copies_of_ucb_alpha(rewards):
+    """Two implementations that share no loop. The scale is the range of rewards, or twice their standard deviation."""
+    on = TEAM.with_parameters(rewards=rewards, sd=0.5)
+    assert (played(agent("isolated_ucb"), on)[0] == played(agent("ucb_alpha", alpha=4, scale=1), on)[0]).all()
+
+
 def test_an_oracle_takes_the_best_channels_without_collisions():
     log = simulate(environment("channels", means=[0.2, 0.9, 0.5]), agent("oracle"), horizon=9, replications=2)
     assert log.to_pandas()[["regret", "collisions"]].to_numpy() == pytest.approx(0.0)
@@ -177,6 +185,7 @@ def test_a_learner_is_the_same_by_name_as_text_or_as_a_specification():
 def test_a_label_can_be_typed_on_the_command_line():
     spec = agent("gossip", learner=agent("ucb1", c=0.5, tie="random"), growth=2)
     assert spec.label == "gossip(learner=ucb1(c=0.5, tie=random), growth=2)"
+    assert parse_assignment("gossip.learner=[imed,ucb1(c=1,tie=random)]")[1] == ["imed", "ucb1(c=1,tie=random)"]
     assert read_agents([f"{spec.label},imed"]) == [spec, agent("imed")]
     study = Experiment(
         name="s", environments=[TEAM], agents=[agent("gossip"), spec, agent("ucb1")], horizon=9, replications=2
@@ -223,7 +232,7 @@ def test_learners_can_be_swept_together_with_another_parameter():
         (agent("gossip", learner="imd"), UnknownName, "'imed'"),
         (agent("gossip", learner="ucb1(d=1)"), BadParameter, "'ucb1' has no parameter 'd'"),
         (agent("gossip", learner="ucb1(c=-1)"), BadParameter, "c must be positive"),
-        (agent("gossip", learner="ucb1(1"), BadParameter, r"learner must be an agent.*got 'ucb1\(1'"),
+        (agent("gossip", learner="ucb1(1"), BadParameter, r"^agent 'gossip': learner must be an agent.*got 'ucb1\(1'"),
         (agent("gossip", learner=None), BadParameter, "learner must be an agent.*got None"),
         (agent("gossip", learner=TEAM), BadParameter, "got the environment collaborative"),
         (agent("gossip", growth=1), BadParameter, "growth must lie in"),
