@@ -6,6 +6,7 @@ import platform
 import sys
 from collections.abc import Sequence
 from importlib import import_module, metadata
+from importlib.util import find_spec
 from typing import Any
 
 from .._text.tables import print_table
@@ -14,7 +15,9 @@ from ..scheduler.settings import Settings
 __all__ = ["check", "examine", "package", "print_checks"]
 
 _PACKAGES = ("numpy", "scipy", "numba", "cvxpy", "ray", "pandas", "pyarrow", "matplotlib", "typer", "rich")
-_OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs)"}
+_OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs or Python 3.15)"}
+if sys.version_info >= (3, 15):  # its solver OSQP has no wheels there
+    _OPTIONAL["cvxpy"] = "constrained diffusion sampling needs it: pip install cvxpy"
 
 
 def examine() -> list[dict[str, Any]]:
@@ -59,8 +62,12 @@ def _kernels() -> dict[str, Any]:
         drawn = float(Streams(0, 2).agent.uniform(1)[0])
     except Exception as error:  # whatever keeps compiled code from running is what the user came to learn
         return check("compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite")
+    from ..numerics._numba_internals import lost
     from ..numerics.kernel_cache import cache_folder, why_not_kept
 
+    if lost:
+        state = f"work, but more slowly: this numba does not allow {', '.join(sorted(lost))}"
+        return check("compiled kernels", state, False, "upgrade bandits, or install an older numba", required=False)
     if reason := why_not_kept():
         state = f"work, but cannot be stored in {cache_folder()} ({reason}), so every start compiles them again"
         return check(
@@ -71,6 +78,8 @@ def _kernels() -> dict[str, Any]:
 
 
 def _solvers() -> dict[str, Any]:
+    if "cvxpy" in _OPTIONAL and find_spec("cvxpy") is None:
+        return check("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
     try:
         cvxpy: Any = import_module("cvxpy")  # most of its functions are not declared for type checkers
         x = cvxpy.Variable()

@@ -8,8 +8,10 @@ from __future__ import annotations
 import gc
 import sys
 from collections.abc import Callable
-from functools import cached_property, partial, update_wrapper
+from functools import cache, cached_property, partial, update_wrapper
 from typing import Any
+
+from ._numba_internals import known_options, optional
 
 __all__ = ["Compiled"]
 
@@ -54,21 +56,28 @@ class Compiled(partial[Any]):
 
     def _dispatcher(self, **options: Any) -> Any:
         from numba import config, njit
-        from numba.core.types.misc import unliteral
 
         from .kernel_cache import KernelCache
 
-        compiled = njit(error_model="numpy", no_cfunc_wrapper=True, **(self.options | options))(self.py_func)
-        if not config.DISABLE_JIT:
+        _register_type()
+        options = known_options({"no_cfunc_wrapper": True} | self.options | options)
+        compiled = njit(error_model="numpy", **options)(self.py_func)
+        if config.DISABLE_JIT:
+            return compiled
+        with optional("caching kernels on disk"):
             compiled._cache = KernelCache(compiled)
-            find = compiled.get_call_template  # numba would compile it again for each constant that it is called with
-            compiled.get_call_template = lambda args, names: find([unliteral(each) for each in args], names)
+        with optional("one compilation for all constant arguments"):
+            from numba.core.types.misc import unliteral
+
+            find = compiled.get_call_template
+            compiled.get_call_template = lambda args, *more, **named: find([*map(unliteral, args)], *more, **named)
+        with optional("compiling without garbage collection"):
             compiled.compile = partial(_undisturbed, compiled.compile)
         return compiled
 
     @property
     def _numba_type_(self) -> Any:
-        """How numba sees it in the functions that it compiles."""
+        """How numba sees it in a user's own ``njit`` function that is compiled before any kernel."""
         return self._for_kernels._numba_type_
 
     def __reduce__(self) -> str | tuple[Any, ...]:
@@ -79,17 +88,25 @@ class Compiled(partial[Any]):
         return _again, (self.py_func, self.options)
 
 
+@cache
+def _register_type() -> None:
+    """Tell numba, through its public interface, to see a `Compiled` as its dispatcher."""
+    from numba.extending import typeof_impl
+
+    typeof_impl.register(Compiled, lambda function, context: typeof_impl(function._for_kernels, context))
+
+
 def _first_call(function: Compiled, *arguments: Any) -> Any:
     return function.machine_code(*arguments)
 
 
-def _undisturbed(compile_: Callable[..., Any], signature: Any) -> Any:
+def _undisturbed(compile_: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
     """Compile while Python does not look for garbage: that takes a tenth of the time, and finds next to none."""
     if not gc.isenabled():  # a function that calls this one is being compiled
-        return compile_(signature)
+        return compile_(*arguments, **named)
     gc.disable()
     try:
-        return compile_(signature)
+        return compile_(*arguments, **named)
     finally:
         gc.enable()
 

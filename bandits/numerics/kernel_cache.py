@@ -6,12 +6,13 @@ files, but not for plug-ins, notebooks and formulas, and every edit would compil
 
 Here the key covers the bytecode of every function that a kernel reaches, at any depth and in any file, and the values
 of the globals that they use. What is read back is checked against its hash. A cache that is full, damaged or not
-writable costs time and nothing else.
+writable costs time and nothing else, and so does a numba whose private names have changed.
 """
 
 from __future__ import annotations
 
 import contextlib
+import dis
 import hashlib
 import inspect
 import os
@@ -27,16 +28,16 @@ from typing import Any
 import llvmlite
 import numba
 import numpy as np
-from numba.core import types
-from numba.core.caching import NullCache
-from numba.core.compiler import CompileResult
-from numba.core.serialize import dumps
+from numba import types
+
+from ._numba_internals import optional
 
 __all__ = ["KernelCache", "cache_folder", "fingerprint", "why_not_kept"]
 
 # numba reads settings from the current folder, which may be anybody's, and one of them says where compiled code lies
-numba.core.config._config_fname = ""
-numba.core.config.reload_config()
+with optional("ignoring the settings in the current folder"):
+    numba.core.config._config_fname = ""
+    numba.core.config.reload_config()
 
 _UNUSED_DAYS = 30
 _DAY = 86400.0
@@ -85,7 +86,7 @@ def fingerprint(function: Any) -> str:
             else:
                 add(constant)
         for name in code.co_names:
-            if name in scope:
+            if name in scope and (not isinstance(scope[name], FunctionType) or _loads_global(code, name)):
                 add(name)
                 visit(scope[name], code.co_names)
 
@@ -130,15 +131,24 @@ def fingerprint(function: Any) -> str:
     return digest.hexdigest()
 
 
+def _loads_global(code: CodeType, name: str) -> bool:
+    """Whether a name is more than an attribute: ``np.empty`` does not reach the module's own function ``empty``."""
+    return any(step.opname == "LOAD_GLOBAL" and step.argval == name for step in dis.get_instructions(code))
+
+
 def _of_a_library(module: str | None) -> bool:
     return (module or "").partition(".")[0] in ("numpy", "numba", "llvmlite", "math", "builtins", "typing")
 
 
-class KernelCache(NullCache):  # type: ignore[misc]  # numba has no types
+class KernelCache:
     """The machine code of one compiled function, a file for each signature."""
 
     def __init__(self, dispatcher: Any) -> None:
-        self._dispatcher = dispatcher
+        self._dispatcher, self._replaced = dispatcher, dispatcher._cache
+
+    def __getattr__(self, name: str) -> Any:
+        """Whatever else numba asks of a cache is answered by its own, which keeps nothing."""
+        return getattr(self._replaced, name)
 
     @property
     def cache_path(self) -> str:
@@ -147,6 +157,19 @@ class KernelCache(NullCache):  # type: ignore[misc]  # numba has no types
 
     def load_overload(self, sig: Any, target_context: Any) -> Any:
         """The compiled code for a signature; None where there is none that can be trusted."""
+        with optional("caching kernels on disk"):
+            return self._load(sig, target_context)
+        return None
+
+    def save_overload(self, sig: Any, data: Any) -> None:
+        """Keep compiled code; where that is impossible, the next process compiles again."""
+        with optional("caching kernels on disk"):
+            self._save(sig, data)
+
+    def _load(self, sig: Any, target_context: Any) -> Any:
+        from numba.core.compiler import CompileResult
+
+        rebuild = CompileResult._rebuild
         target_context.refresh()
         path = self._path(sig, target_context.codegen())
         if path is None:
@@ -155,7 +178,7 @@ class KernelCache(NullCache):  # type: ignore[misc]  # numba has no types
             content = path.read_bytes()
             if hashlib.sha256(content[32:]).digest() != content[:32]:
                 return None
-            code = CompileResult._rebuild(target_context, *pickle.loads(content[32:]))
+            code = rebuild(target_context, *pickle.loads(content[32:]))
         except Exception:  # whatever is wrong with a cache, compiling again is the remedy
             return None
         with contextlib.suppress(OSError):
@@ -163,8 +186,9 @@ class KernelCache(NullCache):  # type: ignore[misc]  # numba has no types
                 os.utime(path)  # still in use
         return code
 
-    def save_overload(self, sig: Any, data: Any) -> None:
-        """Keep compiled code; where that is impossible, the next process compiles again."""
+    def _save(self, sig: Any, data: Any) -> None:
+        from numba.core.serialize import dumps
+
         if any(not lifted.can_cache for lifted in data.lifted) or data.library.has_dynamic_globals:
             return
         path = self._path(sig, data.codegen)
