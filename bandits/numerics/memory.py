@@ -7,22 +7,19 @@ import os
 import sys
 from pathlib import Path
 
+from ._quotas import memory_quota
+
 __all__ = ["memory", "memory_left"]
 
 
 def memory() -> float:
-    """Bytes that this process may use: those of the machine, or of its container if that has fewer."""
-    limits = [float("inf")]
+    """Bytes that this process may use: those of the machine, or of its container or SLURM job if that has fewer."""
+    limits = [memory_quota()]
     if sys.platform != "win32":
         import resource
 
         limits.append(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"))
         limits += [most for most in resource.getrlimit(resource.RLIMIT_AS)[:1] if most != resource.RLIM_INFINITY]
-    for name in ("memory.max", "memory/memory.limit_in_bytes"):  # of containers, version 2 and 1
-        try:
-            limits.append(float(Path("/sys/fs/cgroup", name).read_text().replace("max", "inf")))
-        except (OSError, ValueError):
-            continue
     return min(limits)
 
 

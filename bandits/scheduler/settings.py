@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import math
 import os
+import sys
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
 from ..errors import UsageError
+from ..numerics._quotas import cpu_quota
 from .gpus import is_share
 from .ray_address import check_address
 
@@ -18,6 +21,8 @@ __all__ = ["BackendName", "Settings"]
 
 BackendName = Literal["auto", "serial", "pool", "ray"]
 
+_MOST_ON_WINDOWS = 61  # workers: it cannot wait for more connections at once
+
 
 @dataclass(frozen=True)
 class Settings:
@@ -27,7 +32,7 @@ class Settings:
         backend: "serial" runs one task after another, "pool" uses several processes, "ray" a Ray cluster. "auto" uses
             this process for short runs, a pool for longer ones, and Ray if there is a ``ray_address``. Agents of your
             own always play in worker processes; to play in this one, use `simulate`.
-        workers: Number of processes; None for all cores that this process may use.
+        workers: Number of processes; None for all cores that this process may use, within its cgroup and SLURM job.
         ray_address: Address of a running Ray cluster.
         device: For neural jobs: "cpu", "cuda", or "auto" for a GPU if there is one.
         gpus_per_job: Share of a GPU for each neural job, or a whole number of GPUs; None to let the trial decide.
@@ -74,7 +79,8 @@ class Settings:
     def worker_count(self) -> int:
         """Number of processes to use."""
         cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
-        return self.workers or cores or 1
+        count = self.workers or math.ceil(min(cores or 1, cpu_quota()))
+        return min(count, _MOST_ON_WINDOWS) if sys.platform == "win32" else count
 
     @property
     def workers_here(self) -> int:
