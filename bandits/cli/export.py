@@ -102,7 +102,8 @@ def as_csv(table: pd.DataFrame) -> str:
     """CSV whose text neither steers a terminal nor is taken for a formula by a spreadsheet."""
     table = _lists_as_text(table)
     text = table.select_dtypes(exclude=["number", "bool"])
-    return str(table.assign(**{name: text[name].map(csv_cell) for name in text}).to_csv(index=False))
+    table = table.assign(**{name: text[name].map(csv_cell) for name in text})
+    return str(table.to_csv(index=False, lineterminator="\n"))  # a text stream adds the platform's line ends itself
 
 
 def _lists_as_text(table: pd.DataFrame) -> pd.DataFrame:

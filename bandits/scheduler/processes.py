@@ -24,6 +24,7 @@ __all__ = [
 ]
 
 PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
+UNGUARDED_SCRIPT = 78  # exit status of `stop_workers_here`
 
 
 def prepare_processes(modules: Collection[str]) -> None:
@@ -43,6 +44,7 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     Returns:
         The process, and our end of the connection.
     """
+    stop_workers_here()
     main = sys.modules["__main__"]
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
@@ -62,7 +64,7 @@ def stop_workers_here() -> None:
     that line it comes here, and ends; the process that waits for it says why.
     """
     if getattr(multiprocessing.current_process(), "_inheriting", False):  # as multiprocessing itself finds it out
-        sys.exit(1)
+        os._exit(UNGUARDED_SCRIPT)  # the fork server would turn the status of `sys.exit` into 1
 
 
 def _begin(

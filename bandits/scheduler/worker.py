@@ -14,8 +14,9 @@ import re
 import signal
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from importlib import import_module
 from pathlib import Path
 from typing import Any
@@ -23,8 +24,9 @@ from typing import Any
 from ..errors import is_library, location_in
 from ..io.plugins.files import remove_copies
 from ..io.plugins.user_code import NOTHING, UserCode
+from ..numerics._numba_internals import optional
 from .calls import Call
-from .processes import PRELOADED, start_process
+from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
 from .tasks import Task
 
 __all__ = ["IdleWorkers", "Worker", "WorkerEnded", "execute_in_time"]
@@ -50,6 +52,7 @@ class Worker:
     def __init__(self, code: UserCode = NOTHING, gpu: str | None = None) -> None:
         self.code, self.gpu, self.alive = code, gpu, True
         self.work: Any = None
+        self._sent_at = 0.0
         environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
         self._crash_pipe, theirs = multiprocessing.Pipe(duplex=False)
         self._process, self.connection = start_process(_serve, theirs, code, **environment)
@@ -57,7 +60,7 @@ class Worker:
 
     def send(self, work: Work) -> None:
         """Give it work."""
-        self.work = work
+        self.work, self._sent_at = work, time.monotonic()
         with suppress(OSError):  # it is dead, as `receive` will find
             self.connection.send(work)
 
@@ -72,7 +75,10 @@ class Worker:
             return self.connection.recv()
         self._process.join(5.0)
         status, dump = self._process.exitcode, ""
-        if sys.platform != "win32" and self._crash_pipe.poll():
+        if sys.platform == "win32":  # there the dump goes to stderr, and only the clock tells of a time-out
+            overdue = work.limit is not None and time.monotonic() - self._sent_at >= work.limit
+            dump = "Timeout" if status == 1 and overdue else ""
+        elif self._crash_pipe.poll():
             dump = os.read(self._crash_pipe.fileno(), 2**16).decode(errors="replace")
         self.end()
         raise WorkerEnded(work, status, dump)
@@ -137,10 +143,13 @@ class WorkerEnded(Exception):
         elif fatal := re.match(r"Fatal Python error: (.+)", self.traceback):
             how = fatal[1].lower() + _user_line(dump)
         elif status is not None and status < 0:
+            name = {known.value: known.name for known in signal.Signals}.get(-status, f"signal {-status}")
             memory = ", possibly out of memory: fewer --workers or a smaller --batch may help"
-            how = f"killed by {signal.Signals(-status).name}{memory if status == -signal.SIGKILL else ''}"
-        elif status == 1 and not dump.startswith(_READY):
+            how = f"killed by {name}{memory if name == 'SIGKILL' else ''}"
+        elif status == UNGUARDED_SCRIPT and not dump.startswith(_READY):
             how = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
+        elif status == 1 and not dump.startswith(_READY):
+            how = "exit status 1, perhaps while it imported your script again: see what it has printed"
         else:
             how = f"exit status {status}, by os._exit or from a compiled library"
         super().__init__(how)
@@ -186,29 +195,33 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
 @contextmanager
 def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
     """End this process if what is inside takes so long: nothing less interrupts compiled code."""
-    from numba.core import event
-
-    class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
-        """Stops the clock, and starts it anew afterwards: compiling is no fault of the code that asks for it."""
-
-        depth = 0
-
-        def on_start(self, _: Any) -> None:
-            self.depth += 1
-            faulthandler.cancel_dump_traceback_later()
-
-        def on_end(self, _: Any) -> None:
-            self.depth -= 1
-            if not self.depth:
-                start()
 
     def start() -> None:
         if seconds is not None:
             faulthandler.dump_traceback_later(seconds, exit=True, file=file)
 
-    with event.install_listener("numba:compile", WhileCompiling()):
+    with ExitStack() as stack:
+        with optional("stopping the clock of a task while it compiles"):
+            stack.enter_context(_around_compiling(faulthandler.cancel_dump_traceback_later, start))
+        stack.callback(faulthandler.cancel_dump_traceback_later)
         start()
-        try:
-            yield
-        finally:
-            faulthandler.cancel_dump_traceback_later()
+        yield
+
+
+def _around_compiling(before: Callable[[], None], after: Callable[[], None]) -> Any:
+    """A context that calls two functions whenever numba compiles, which is no fault of the code that asks for it."""
+    from numba.core import event
+
+    class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
+        depth = 0
+
+        def on_start(self, _: Any) -> None:
+            self.depth += 1
+            before()
+
+        def on_end(self, _: Any) -> None:
+            self.depth -= 1
+            if not self.depth:
+                after()
+
+    return event.install_listener("numba:compile", WhileCompiling())

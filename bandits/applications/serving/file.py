@@ -20,6 +20,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PolicyFileError, StoreError
+from ...io.store.cache import remove_leftovers
 from ...io.store.disk import Disk
 
 __all__ = ["read", "write"]
@@ -31,7 +32,7 @@ _FACTS, _CHECKSUM = "facts", "sha256"
 
 
 def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
-    """Write a file: whole or not at all.
+    """Write a file, whole or not at all, and remove what killed writers of it have left.
 
     Raises:
         StoreError: It cannot be written.
@@ -42,8 +43,9 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
     data = io.BytesIO()
     np.savez(data, **members)
     try:
-        disk = Disk()
-        disk.write(Path(path).resolve(), data.getvalue())  # a link stays one
+        disk, target = Disk(), Path(path).resolve()  # a link stays one
+        remove_leftovers(target.parent, target.name)
+        disk.write(target, data.getvalue())
         disk.settle()
     except OSError as error:
         raise StoreError(f"cannot write {path}: {error.strerror}") from error

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import glob
 import os
 import re
 import socket
 import sys
 import time
+import uuid
 from contextlib import suppress
 from pathlib import Path
 
@@ -29,7 +31,7 @@ def cache_folder() -> Path:
 def write_whole(path: Path, data: bytes) -> None:
     """Write a file whole or not at all, and remove what writers that were killed have left beside it."""
     remove_leftovers(path.parent)
-    beside = path.with_name(f".{path.name}.{_host()}-{os.getpid()}.tmp")
+    beside = temporary_path(path)
     try:
         beside.write_bytes(data)
         beside.replace(path)
@@ -38,13 +40,18 @@ def write_whole(path: Path, data: bytes) -> None:
             beside.unlink(missing_ok=True)
 
 
-def remove_leftovers(folder: Path) -> None:
-    """Remove half-written files whose writer is gone, or that are older than a day.
+def temporary_path(path: Path) -> Path:
+    """A hidden name beside a file, under which to write it; `remove_leftovers` reads the writer from it."""
+    return path.with_name(f".{path.name}.{uuid.uuid4().hex[:8]}.{_host()}-{os.getpid()}.tmp")
+
+
+def remove_leftovers(folder: Path, name: str | None = None) -> None:
+    """Remove half-written files whose writer is gone, or that are older than a day; all, or those of one name.
 
     A file's name says which process of which machine writes it. Of other machines, that share the folder, nothing is
     known but the age of the file.
     """
-    for path in folder.glob(".*.tmp"):
+    for path in folder.glob(".*.tmp" if name is None else f".{glob.escape(name)}.{'[0-9a-f]' * 8}*.tmp"):
         with suppress(OSError):  # another process may be as quick, or the folder not ours
             old = time.time() - path.stat().st_mtime > STALE_S
             if old or _writer_is_gone(path.name):

@@ -9,11 +9,16 @@ from __future__ import annotations
 
 import errno
 import os
-import uuid
+import sys
+import time
 from contextlib import suppress
 from pathlib import Path
 
+from .cache import temporary_path
+
 __all__ = ["Disk"]
+
+_PAUSES_S = (0.01, 0.05, 0.25, 1.0)
 
 
 class Disk:
@@ -24,13 +29,13 @@ class Disk:
 
     def write(self, path: Path, data: bytes) -> None:
         """Write a file, or replace it: whole or not at all. Its folder must exist."""
-        beside = path.with_name(f".{path.name}.{uuid.uuid4().hex[:8]}.tmp")
+        beside = temporary_path(path)
         try:
             with beside.open("xb") as file:
                 file.write(data)
                 file.flush()
                 os.fsync(file.fileno())
-            beside.replace(path)
+            _replace(beside, path)
         except BaseException:
             with suppress(OSError):
                 beside.unlink()
@@ -52,6 +57,16 @@ class Disk:
             with suppress(FileNotFoundError):  # then nobody needs its names
                 _flush(folder)
             self._unsettled.discard(folder)
+
+
+def _replace(beside: Path, path: Path) -> None:
+    """Give a file its name. Windows refuses that while a reader, such as ``bandits watch``, has the old one open."""
+    for pause in _PAUSES_S if sys.platform == "win32" else ():
+        with suppress(PermissionError):
+            beside.replace(path)
+            return
+        time.sleep(pause)
+    beside.replace(path)
 
 
 def _flush(folder: Path) -> None:

@@ -1,0 +1,61 @@
+"""What the code does with the values that Windows gives it; these tests simulate them."""
+
+import signal
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pandas as pd
+import pytest
+
+from bandits.cli.export import as_csv
+from bandits.io.store import disk
+from bandits.scheduler import settings, worker
+from bandits.scheduler.worker import Worker, WorkerEnded
+
+WINDOWS = SimpleNamespace(platform="win32")
+WORK = SimpleNamespace(what="cell", limit=2.0)
+
+
+def test_csv_leaves_line_ends_to_the_stream(monkeypatch):
+    monkeypatch.setattr("os.linesep", "\r\n")
+    assert as_csv(pd.DataFrame({"a": [1]})) == "a\n1\n"
+
+
+def test_a_killed_worker_is_named_without_sigkill(monkeypatch):
+    monkeypatch.delattr(signal, "SIGKILL")
+    assert str(WorkerEnded(WORK, -signal.SIGTERM, "")) == "killed by SIGTERM"
+    assert str(WorkerEnded(WORK, -40, "")) == "killed by signal 40"
+
+
+@pytest.mark.parametrize(("seconds", "timed_out"), [(2.5, True), (0.5, False)])
+def test_a_time_out_is_known_without_a_dump(monkeypatch, seconds, timed_out):
+    process, connection = Mock(exitcode=1, pid=None), Mock(**{"recv.side_effect": EOFError})
+    monkeypatch.setattr(worker, "start_process", lambda *how: (process, connection))
+    monkeypatch.setattr(worker, "sys", WINDOWS)
+    monkeypatch.setattr(worker, "time", Mock(**{"monotonic.side_effect": [10.0, 10.0 + seconds]}))
+    ending = Worker()
+    ending.send(WORK)
+    with pytest.raises(WorkerEnded) as ended:
+        ending.receive()
+    assert ended.value.timed_out == ("--task-timeout" in str(ended.value)) == timed_out
+    assert "__main__" not in str(ended.value)
+
+
+def test_there_are_no_more_workers_than_can_be_waited_for(monkeypatch):
+    monkeypatch.setattr(settings, "sys", WINDOWS)
+    assert settings.Settings(workers=128).worker_count == 61
+
+
+def test_a_file_that_a_reader_has_open_is_replaced_a_moment_later(tmp_path, monkeypatch):
+    replace, refusals = Path.replace, [PermissionError(), PermissionError()]
+
+    def refusing(beside, path):
+        if refusals:
+            raise refusals.pop()
+        replace(beside, path)
+
+    monkeypatch.setattr(Path, "replace", refusing)
+    monkeypatch.setattr(disk, "sys", WINDOWS)
+    disk.Disk().write(tmp_path / "run.json", b"new")
+    assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"run.json": b"new"}
