@@ -206,8 +206,12 @@ def merge(
     """
     from ..runs.merge import merge as merge_runs
 
-    merged = merge_runs(runs, Path(out) if "://" not in out else out)
-    extent = f"{len(runs)} parts, {merged.replications:,} replications of {len(merged.cells)} cells"
+    skipped: list[str] = []
+    merged = merge_runs(runs, Path(out) if "://" not in out else out, skipped.append)
+    for line in skipped:
+        remark(line)
+    parts = count(len(runs) - len(skipped), "part")
+    extent = f"{parts}, {merged.replications:,} replications of {len(merged.cells)} cells"
     say(f"run     {merged.place}  ({extent})")
     if merged.missing:
         remark(f"{merged.missing:,} replications are missing. 'bandits resume {shlex.quote(merged.place)}' plays them")

@@ -7,7 +7,8 @@ single seed gives these numbers, so a pooled run can be read, but not resumed or
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+import warnings
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -44,7 +45,7 @@ class Merged(NamedTuple):
     missing: int
 
 
-def merge(places: Sequence[str | Path], out: str | Path) -> Merged:
+def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], object] = warnings.warn) -> Merged:
     """Write the replications of several runs of one experiment into a new run folder.
 
     The runs may differ in their replications, agents, environments and seed. With one seed, the whole is the run that
@@ -53,11 +54,12 @@ def merge(places: Sequence[str | Path], out: str | Path) -> Merged:
     Args:
         places: Run folders of the parts.
         out: The new run folder.
+        say: Gets a line for each part that is skipped, because its job ended before it had written run.json.
 
     Raises:
         RunFolderError: There is nothing to merge, the runs do not belong together, or the folder cannot be written.
     """
-    runs = {folder: folder.facts() for folder in map(RunFolder.open, places)}
+    runs = {folder: folder.facts() for folder in _started(places, say)}
     _check(runs)
     tables = [folder.cells() for folder in runs]
     cells = joined(cell for table in tables for cell in read_facts(table, {}))
@@ -80,6 +82,16 @@ def merge(places: Sequence[str | Path], out: str | Path) -> Merged:
         failures = [failure for failure in facts["failures"] if gaps.get(failure["cell"])]
         whole.write_facts(facts | {"status": "part" if missing else "complete", "failures": failures})
     return Merged(whole.place, list(gaps), len(rows) * replications - missing, missing)
+
+
+def _started(places: Sequence[str | Path], say: Callable[[str], object]) -> list[RunFolder]:
+    """The folders without those of jobs that never began to play, unless all are such."""
+    folders = [RunFolder(place) for place in places]
+    started = [folder for folder in folders if not folder.is_unstarted()] or folders
+    for folder in folders:
+        if folder not in started:
+            say(f"{folder.place} is skipped: it has no run.json and no results")
+    return started
 
 
 def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:

@@ -27,6 +27,7 @@ from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
 from ..version import __version__
+from ._restart import is_restart
 from .continuity import changed, continued, lacking
 from .costs import check_room
 from .declarations import planned, reopen
@@ -67,6 +68,8 @@ def start(
 ) -> Run:
     """Run an experiment and write its log to a new folder.
 
+    A part (see `Settings`), or a job that SLURM has requeued, resumes the folder if it holds the very same run.
+
     Args:
         experiment: What to run.
         out: Run folder or URI; by default ``results/<name>-<UTC time>``.
@@ -79,6 +82,9 @@ def start(
     """
     stop_workers_here()
     settings, progress = settings or Settings(), progress or bars_on_terminal(experiment.horizon)
+    if out is not None and is_restart(experiment, out, settings):
+        progress.say(f"{out} holds this run already: resuming it")
+        return resume(out, settings, progress, batch)
     with IsolatedCall(settings.task_timeout, progress) as apart:
         plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)

@@ -121,6 +121,10 @@ class RunFolder(Folder):
         there = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
         return there <= {"log", "cells.parquet"} and not self._names("log")
 
+    def is_unstarted(self) -> bool:
+        """Whether the folder exists, but holds at most what a start writes before run.json."""
+        return (self.path.is_dir() if self.is_local else bool(self._names())) and self._holds_no_run()
+
     @classmethod
     def open(cls, place: str | Path) -> RunFolder:
         """Open an existing run folder.
