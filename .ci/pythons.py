@@ -1,7 +1,8 @@
 """Run some tests on every Python of this machine; on the lowest one with the lowest versions that we allow.
 
 Each gets an environment of its own in a temporary folder. There are packages so old for the lowest Python only: the
-others get the versions of constraints.txt.
+others get the versions of constraints.txt. A Python that the classifiers do not name yet may lack wheels of those, and
+gets the latest, as its users do.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ TESTS = [
 
 
 def main() -> int:
-    """Exit status: 1 if tests fail anywhere, or the lowest versions do not go together."""
+    """Exit status: 1 if the package does not install, or tests fail, on any Python."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     lowest = int(project["requires-python"].removeprefix(">=3."))
     failed = False
@@ -43,7 +44,11 @@ def main() -> int:
         with tempfile.TemporaryDirectory() as folder:
             floors = Path(folder) / "floors.txt"
             floors.write_text("\n".join(map(floor, project["dependencies"])))
-            failed |= not passes(python, Path(folder), floors if minor == lowest else ROOT / "constraints.txt")
+            latest = Path(folder) / "latest.txt"
+            latest.touch()
+            named = f"Programming Language :: Python :: 3.{minor}" in project["classifiers"]
+            constraints = floors if minor == lowest else ROOT / "constraints.txt" if named else latest
+            failed |= not passes(python, Path(folder), constraints)
     return int(failed)
 
 
@@ -63,14 +68,14 @@ def floor(requirement: str) -> str:
 
 
 def passes(python: str, folder: Path, constraints: Path) -> bool:
-    """Install what is allowed and run the tests; packages that do not exist for a newer Python are no failure."""
+    """Install what is allowed and run the tests; a failed installation is a failure."""
     print(f"== {python}, {constraints.name} ==", flush=True)
     start, own = time.monotonic(), folder / "venv" / "bin" / "python"
     subprocess.run([python, "-m", "venv", folder / "venv"], check=True)
     install = [own, "-m", "pip", "install", "-qq", "--disable-pip-version-check", "-c", constraints]
-    if subprocess.run([*install, "-e", ROOT, "pytest", "psutil"]).returncode:
+    if subprocess.run([*install, "-e", ROOT, "pytest", "psutil", "pyyaml"]).returncode:
         print("== not installed ==", flush=True)
-        return constraints.name != "floors.txt"
+        return False
     # old packages warn of what newer ones have dropped; compiled kernels of several versions stay apart
     command = [own, "-m", "pytest", "-q", "-W", "ignore", "-p", "no:cacheprovider", "-k", "not ray"]
     environment = os.environ | {"XDG_CACHE_HOME": str(folder / "cache")}
