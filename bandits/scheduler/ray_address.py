@@ -16,7 +16,8 @@ from ..errors import UsageError
 __all__ = ["NoRayHere", "auto_address", "check_address", "need_ray", "use_token", "why_unreachable"]
 
 _TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps it
-_START_ONE = "start one with 'ray start --head', or give HOST:PORT"
+_TOKEN_VARIABLES = {"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH", "RAY_ENABLE_K8S_TOKEN_AUTH"}  # its other sources
+_START_ONE = "start one with 'RAY_AUTH_MODE=token ray start --head', or give HOST:PORT"
 
 
 class NoRayHere(UsageError):
@@ -26,7 +27,7 @@ class NoRayHere(UsageError):
 def need_ray() -> None:
     """Raise `NoRayHere` unless Ray is installed."""
     if importlib.util.find_spec("ray") is None:
-        raise NoRayHere("Ray is not installed: 'pip install ray' (there is none for Intel Macs)")
+        raise NoRayHere("Ray is not installed: 'pip install ray' (there is none for Intel Macs or Python 3.15)")
 
 
 def check_address(address: str) -> None:
@@ -76,21 +77,26 @@ def auto_address() -> str:
 def use_token(address: str) -> None:
     """Use the token of this machine with a cluster that asks for one, and with no other.
 
-    A process that uses a token expects one of each node that fetches data from it: on a cluster without tokens, all
-    tasks of other machines would fail. Only for a process of its own that has imported Ray.
+    Both sides must be in the same mode, and the default is "disabled" up to Ray 2.60 and "token" from 2.61. So the
+    cluster is asked, unless ``RAY_AUTH_MODE`` says which. Only for a process of its own that has imported Ray.
 
     Raises:
         UsageError: The cluster does not accept us.
     """
-    if "RAY_AUTH_MODE" in os.environ or not _refuses(address):
+    if address == "auto" or address.startswith("ray://"):  # no address of its control server, which we would ask
         return
-    os.environ["RAY_AUTH_MODE"] = "token"
-    import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
-    if not ({"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH"} & set(os.environ) or _TOKEN.is_file()) or _refuses(address):
-        raise UsageError(
-            f"the Ray cluster at {address} requires a token: copy ~/.ray/auth_token from its head node, "
-            "or set RAY_AUTH_TOKEN"
-        )
+    chosen = os.environ.get("RAY_AUTH_MODE")
+    has_token = not _TOKEN_VARIABLES.isdisjoint(os.environ) or _TOKEN.is_file()
+    for mode in [chosen] if chosen else ["disabled", "token"]:
+        os.environ["RAY_AUTH_MODE"] = mode
+        import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
+        if (has_token or mode.lower() != "token") and not _refuses(address):
+            return
+    problem = "refuses the token of this machine" if has_token else "requires a token"
+    remedy = "copy ~/.ray/auth_token from its head node, or set RAY_AUTH_TOKEN"
+    if chosen:
+        problem, remedy = f"cannot be joined with RAY_AUTH_MODE={chosen}", f"unset that; if it has a token, {remedy}"
+    raise UsageError(f"the Ray cluster at {address} {problem}: {remedy}")
 
 
 def _refuses(address: str) -> bool:

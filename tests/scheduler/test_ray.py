@@ -8,6 +8,7 @@ import socket
 import time
 from multiprocessing import Pipe
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from small_study import STUDY
@@ -15,7 +16,7 @@ from small_study import STUDY
 from bandits.errors import BackendLost, UsageError
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
-from bandits.scheduler import ray_backend
+from bandits.scheduler import ray_address, ray_backend
 from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
@@ -163,3 +164,28 @@ def test_ray_still_starts_its_api_server_where_we_leave_it_out(ray):
     from ray._private.node import Node
 
     assert "self.start_api_server(" in inspect.getsource(Node.start_head_processes)
+
+
+@pytest.mark.parametrize(
+    ("cluster", "token", "chosen", "refusal"),
+    [
+        ("token", True, None, None),
+        ("disabled", True, None, None),
+        ("disabled", False, None, None),
+        ("token", False, None, "requires a token"),
+        ("token", True, "disabled", "RAY_AUTH_MODE=disabled: unset"),
+    ],
+)
+def test_the_mode_of_authentication_is_that_of_the_cluster(monkeypatch, tmp_path, cluster, token, chosen, refusal):
+    """Whatever Ray's default is; benchmarks/ray_recipe.py asks real clusters."""
+    monkeypatch.setattr(ray_address, "_TOKEN", tmp_path / "auth_token")
+    environment = {"RAY_AUTH_TOKEN": "0"} if token else {}
+    monkeypatch.setattr(os, "environ", environment | ({"RAY_AUTH_MODE": chosen} if chosen else {}))
+    monkeypatch.setattr(ray_address, "import_module", Mock())
+    monkeypatch.setattr(ray_address, "_refuses", lambda address: os.environ["RAY_AUTH_MODE"] != cluster)
+    if refusal:
+        with pytest.raises(UsageError, match=refusal):
+            ray_address.use_token("127.0.0.1:1")
+    else:
+        ray_address.use_token("127.0.0.1:1")
+        assert os.environ["RAY_AUTH_MODE"] == cluster
