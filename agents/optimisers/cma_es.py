@@ -22,11 +22,13 @@ from ._packages import needed
 
 __all__ = ["CMA"]
 
+WIDEST = 1 / 3  # the package's limit of a standard deviation, as a share of the interval
+
 
 class _Generations:
     """Points one by one, where the package has generations of them."""
 
-    def __init__(self, box: FloatArray, seed: int, width: float) -> None:
+    def __init__(self, box: FloatArray, seed: int, width: float, exact: bool = True) -> None:
         draw = np.random.default_rng(seed)
         options = {
             "bounds": [0, 1],
@@ -34,8 +36,11 @@ class _Generations:
             "seed": np.nan,  # leaves the global generator alone
             "randn": lambda *shape: draw.standard_normal(shape),
         }
+        if len(box) == 1:  # the package raises an error when it applies its limit to one coordinate, so `ask` does it
+            options["maxstd"] = np.inf
         self._search = needed("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
-        self._low, self._side = box[:, 0], box[:, 1] - box[:, 0]
+        self._box, self._low, self._side, self._exact = box, box[:, 0], box[:, 1] - box[:, 0], exact
+        self._asked: dict[bytes, list[FloatArray]] = {}  # the package's samples, by the point that they became
         self._waiting: list[FloatArray] = []
         self._evaluated: list[tuple[FloatArray, float]] = []
 
@@ -44,11 +49,20 @@ class _Generations:
             if len(self._evaluated) >= self._search.popsize:
                 self._search.tell(*map(list, zip(*self._evaluated, strict=True)))
                 self._evaluated = []
+            if len(self._box) == 1:
+                self._search.sigma *= min(1.0, WIDEST / self._search.stds[0])
             self._waiting = self._search.ask()
-        return self._low + self._side * self._waiting.pop()
+        sample = self._waiting.pop()
+        point: FloatArray = np.clip(self._low + self._side * sample, *self._box.T)
+        self._asked.setdefault(point.tobytes(), []).append(sample)
+        return point
 
     def tell(self, point: FloatArray, value: float) -> None:
-        self._evaluated.append(((point - self._low) / self._side, value))
+        """The package finds a sample by its bits, to undo its mirroring at the bounds: scaling back loses the last."""
+        sample = self._asked[key := point.tobytes()].pop(0)
+        if not self._asked[key]:
+            del self._asked[key]
+        self._evaluated.append((sample if self._exact else (point - self._low) / self._side, value))
 
 
 @register_agent("cma", source="Hansen (2016); package cma")
@@ -57,10 +71,12 @@ class CMA(OptimiserAgent):
 
     Args:
         width: Standard deviation at the start, as a share of each interval.
+        exact: Tell the package its own samples. False scales the points back, as version 0.2.0 did: the rounding
+            errors of that make the search depend on the units of the box, and slow near its bounds.
     """
 
-    def __init__(self, problem: Problem, streams: Streams, *, width: float = 0.3) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, width: float = 0.3, exact: bool = True) -> None:
         check_positive("width", width)
-        super().__init__(problem, streams, width=width)
+        super().__init__(problem, streams, width=width, exact=exact)
 
     make = _Generations

@@ -6,7 +6,7 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from bandits.numerics.streams import Streams
@@ -19,6 +19,9 @@ from ._packages import needed
 
 __all__ = ["PyPop7"]
 
+ENDLESS = 10**9  # evaluations
+OF_A_SWARM = 10**6  # it tabulates an inertia weight for each generation of its budget, which is 1 GB for `ENDLESS`
+
 
 @register_agent("pypop7", source="Duan et al. (2024); package pypop7")
 class PyPop7(OptimiserAgent):
@@ -27,23 +30,43 @@ class PyPop7(OptimiserAgent):
     Args:
         method: Module and class below ``pypop7.optimizers``.
         width: Standard deviation at the start, as a share of the intervals' mean length.
+        evaluations: Budget that the method plans for; afterwards it repeats its best point. Particle swarms (``pso``)
+            lower their inertia over it, so give them the horizon; their default is a million.
     """
 
     needs_each_value = True
+    later_parameters = ("evaluations",)
 
-    def __init__(self, problem: Problem, streams: Streams, *, method: str = "es.maes.MAES", width: float = 0.3) -> None:
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        method: str = "es.maes.MAES",
+        width: float = 0.3,
+        evaluations: int = ENDLESS,
+    ) -> None:
         check_positive("width", width)
-        super().__init__(problem, streams, method=method, width=width)
+        check_positive("evaluations", evaluations)
+        super().__init__(problem, streams, method=method, width=width, evaluations=evaluations)
 
     @staticmethod
-    def make(box: FloatArray, seed: int, *, method: str, width: float) -> Callable[[Any], FloatArray]:
+    def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
+        """Declare a swarm's budget: it changes the swarm's numbers, so it belongs into the key of the cell."""
+        is_swarm = str(given.get("method")).startswith("pso.")
+        return {**given, "evaluations": given.get("evaluations", OF_A_SWARM)} if is_swarm else dict(given)
+
+    @staticmethod
+    def make(
+        box: FloatArray, seed: int, *, method: str, width: float, evaluations: int = OF_A_SWARM
+    ) -> Callable[[Any], FloatArray]:
         """What minimises a function."""
         module, _, cls = method.rpartition(".")
         optimiser = getattr(needed(f"pypop7.optimizers.{module}"), cls, None)
         if optimiser is None:
             raise ValueError(f"method must be a module and a class of PyPop7, such as es.maes.MAES, got '{method}'")
         options = {
-            "max_function_evaluations": 10**9,
+            "max_function_evaluations": evaluations,
             "seed_rng": seed,
             "sigma": width * float((box[:, 1] - box[:, 0]).mean()),
             "verbose": 0,

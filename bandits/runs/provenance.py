@@ -14,9 +14,9 @@ import platform
 import subprocess
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache
 from importlib import metadata
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -29,6 +29,7 @@ from ..version import __version__
 __all__ = ["code_states", "commit", "machine", "plays_on", "plugin_facts", "versions"]
 
 UNKNOWN = "unknown"  # the state of code that lies in no file
+_LIBRARIES = ("numpy", "scipy", "numba", "pyarrow", "pandas", "ray", "cma", "optuna", "pypop7")  # where installed
 
 _engine_at_start = engine_digest()
 
@@ -68,10 +69,12 @@ def plugin_facts() -> list[dict[str, Any]]:
 @cache
 def versions() -> Mapping[str, str]:
     """Versions of the package, of Python, of the libraries that numbers may depend on, and of installed plug-ins."""
-    names = ["numpy", "scipy", "numba", "pyarrow", "pandas", *(["ray"] if find_spec("ray") else [])]
-    own = {"bandits": __version__, "python": platform.python_version()}
+    found = {"bandits": __version__, "python": platform.python_version()}
+    for name in _LIBRARIES:
+        with suppress(metadata.PackageNotFoundError):
+            found[name] = metadata.version(name)
     installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
-    return own | {name: metadata.version(name) for name in names} | {dist.name: dist.version for dist in installed}
+    return found | {dist.name: dist.version for dist in installed}
 
 
 def machine() -> dict[str, Any]:

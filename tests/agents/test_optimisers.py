@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import random
 import threading
+import tracemalloc
 from dataclasses import replace
 
 import numpy as np
@@ -12,6 +13,7 @@ import pytest
 from agent_rules import SIZE, build, cell_of, play
 
 from bandits import agent, environment, external_optimiser, register_function, simulate
+from bandits.agents.optimisers.cma_es import CMA
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.job import SimulationJob
@@ -129,3 +131,41 @@ def test_who_cannot_play_is_left_out_with_the_reason(monkeypatch):
     ):
         with pytest.raises(UnsupportedProblem, match=why):
             simulate(env, agent(player), horizon=5)
+
+
+def points_of(search, box, n):
+    """What an optimiser asks for on a slope, whose minimum lies in a corner, as shares of the box."""
+    shares = []
+    for _ in range(n):
+        point = search.ask()
+        shares.append((point - box[:, 0]) / (box[:, 1] - box[:, 0]))
+        search.tell(point, float(shares[-1].sum()))
+    return np.array(shares)
+
+
+def test_cma_does_not_depend_on_the_units_of_the_box():
+    pytest.importorskip("cma")
+    unit, other = (np.tile(side, (4, 1)) for side in ([0.0, 1.0], [-5.0, 10.0]))
+    expected = points_of(CMA.make(unit, 0, 0.3), unit, 200)
+    np.testing.assert_allclose(points_of(CMA.make(other, 0, 0.3), other, 200), expected, atol=1e-12)
+    assert abs(points_of(CMA.make(other, 0, 0.3, exact=False), other, 200) - expected).max() > 0.01
+
+
+@pytest.mark.parametrize("width", [0.3, 0.9])
+def test_cma_searches_one_coordinate(width):
+    pytest.importorskip("cma")
+    box = np.array([[2.0, 5.0]])
+    assert all(points_of(CMA.make(box, seed, width), box, 100).min() < 1e-3 for seed in range(4))
+
+
+def test_a_swarm_declares_a_budget_that_fits_into_memory():
+    assert agent("pypop7").declared == {"method": "es.maes.MAES", "width": 0.3}, "as in version 0.2.0"
+    swarm = agent("pypop7", method="pso.spso.SPSO")
+    assert swarm.declared["evaluations"] == 10**6
+    pytest.importorskip("pypop7")
+    simulate(VALLEY, swarm, horizon=2, replications=2)  # imports and compiles
+    tracemalloc.start()
+    simulate(VALLEY, swarm, horizon=30, replications=2)
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert peak < 30e6
