@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import shlex
 import time
+from contextlib import nullcontext
 from dataclasses import asdict
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, Literal
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 __all__ = ["tune"]
 
-TOP = 5  # tries in the table
+TOP = 5  # settings in the table
 
 
 def tune(
@@ -54,15 +54,21 @@ def tune(
 
     A command has placeholders for its hyperparameters, such as {lr}, and {seed} if it takes a seed. The objective is
     the last number that it prints, or the one after --metric; of a function, what it returns. --workers sets the
-    number of parallel evaluations.
+    number of parallel evaluations, and --task-timeout the time limit of each.
 
     Example: bandits tune 'python train.py --lr {lr}' --sweep lr=0.0001..0.1 --goal min --budget 60
 
     Example: bandits tune guided.py --sweep 'guided.weight=[1,2,4,8]' --metric sharpness --budget 100
     """
     if "{" in target or ".py:" in target:  # a command, or a function in a file
-        _search(target, metric, goal, budget, _agent(by or "tpe"), changes, execution.workers or 1, out, display)
+        unused = {"backend": execution.backend != "auto", "ray-address": execution.ray_address, "batch": batch}
+        unused |= {"device": execution.device != "auto", "gpus-per-job": execution.gpus_per_job}
+        for flag, given in (unused | {"report": display.report, "keep": changes.keep}).items():
+            if given:
+                remark(f"warning: --{flag} is ignored: it works only with experiments")
+        _search(target, metric, goal, budget, _agent(by or "tpe"), changes, execution, out, display)
         return
+    from ..applications.tuning._process import as_typed
     from ..applications.tuning.trials import tune as tune_trials
     from ..neural.experiment import NeuralExperiment
     from .experiments import find_experiment, with_changes
@@ -84,7 +90,7 @@ def tune(
     best = None if tuned.best is None else tuned.best.label
     if best is not None and not display.as_json:
         say(f"The best trial is {best}, with {spent[best]:,} of {sum(tuned.spent):,} replications.")
-    remedy = f"the same command, with --out {shlex.quote(tuned.run.place)}"
+    remedy = f"the same command, with {as_typed(['--out', tuned.run.place])}"
     conclude(tuned.run, display, remedy, {"best": best, "spent": spent})
 
 
@@ -104,23 +110,34 @@ def _search(
     budget: int,
     by: Spec,
     changes: TrialChanges,
-    at_once: int,
+    execution: Execution,
     out: str | None,
     display: Display,
 ) -> None:
     """Search the settings of a command or a function, and print what came out."""
+    from ..applications.tuning._folder import is_of_first_format
+    from ..applications.tuning._process import as_typed
     from ..applications.tuning.command import Command
     from ..applications.tuning.search import goal_of, search
+    from ..scheduler.processes import terminate_as_interrupt
+    from ._search_space import search_space
 
-    function = Command(target, metric) if "{" in target else _function(target)
+    timeout, at_once = execution.settings().task_timeout, execution.workers or 1
+    function = Command(target, metric, timeout) if "{" in target else _function(target, timeout)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
             raise BadParameter(
                 f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
             )
-    ranges = dict(map(_setting, changes.sweep))
+    space, typed = search_space(changes.sweep)
+    parsed: dict[str, dict[str, Any]] = {}  # what JSON makes of the values that a command gets as text
     if isinstance(function, Command):
-        function.check(ranges)
+        function.check(space)
+        if not is_of_first_format(out):
+            parsed = {name: dict(zip(texts, space[name], strict=True)) for name, texts in typed.items()}
+            space |= typed
+        elif kept := [f"{t} as {v}" for n in typed for t, v in zip(typed[n], space[n], strict=True) if t != str(v)]:
+            remark(f"warning: version 0.2.0 began this search, so the command still gets {kept[0]}")
     goal, seed = goal or goal_of(metric), changes.seed or 0
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
 
@@ -128,46 +145,48 @@ def _search(
         if not display.quiet:
             remark(f"{number:>4}  {attempt.label}  {attempt.error or f'{attempt.value:.6g}'}")
 
-    try:
-        result = search(
-            function, ranges, tries=budget, goal=goal, by=by, at_once=at_once, seed=seed, out=out, tell=tell
-        )
+    try:  # a function in a thread cannot be stopped, so there a termination signal ends the process at once
+        with terminate_as_interrupt() if isinstance(function, Command) or timeout else nullcontext():
+            result = search(
+                function, space, tries=budget, goal=goal, by=by, at_once=at_once, seed=seed, out=out, tell=tell
+            )
     except KeyboardInterrupt:
-        raise BanditsError(f"interrupted. To continue, repeat the command with --out {shlex.quote(out)}") from None
-    if display.as_json:
-        best = None if result.best is None else asdict(result.best)
-        print_json({"best": best, "again": result.again, "tries": len(result.tries), "run": out})
-    else:
+        raise BanditsError(f"interrupted. To continue, repeat the command with {as_typed(['--out', out])}") from None
+    if not display.as_json:
         _print(result, out)
+        return
+    best = None if result.best is None else asdict(result.best)
+    if best is not None and isinstance(function, Command):
+        best["command"] = as_typed(function.words(**best["settings"]))
+        best["settings"] |= {name: values[best["settings"][name]] for name, values in parsed.items()}
+    counts = {"failed_again": result.failed_again, "tries": len(result.tries)}
+    print_json({"best": best, "again": result.again, **counts, "run": out})
 
 
-def _function(target: str) -> Any:
-    """The function that ``train.py:loss`` names."""
+def _function(target: str, timeout: float | None) -> Any:
+    """The function that ``train.py:loss`` names; with a time limit, in a process of its own."""
+    from ..applications.tuning._isolated_function import IsolatedFunction
     from ..io.plugins import load_plugin
 
     file, _, name = target.rpartition(":")
     module = load_plugin(file)
-    if not callable(getattr(module, name, None)):
+    if not callable(function := getattr(module, name, None)):
         raise BadParameter(f"{file} has no function '{name}'.{did_you_mean(name, vars(module))}")
-    return getattr(module, name)
-
-
-def _setting(item: str) -> tuple[str, Any]:
-    """``lr=0.0001..0.1`` or ``depth=[2,4]`` as `search` takes it."""
-    from .experiments import parse_assignment
-
-    name, value = parse_assignment(item)
-    if isinstance(value, str) and ".." in value:
-        return name, tuple(parse_assignment(f"{name}={end}")[1] for end in value.split("..", 1))
-    return name, value
+    return function if timeout is None else IsolatedFunction(function, file, name, timeout)
 
 
 def _print(result: SearchResult, folder: str) -> None:
+    import pandas as pd
+
     say(result)
     if result.best is None:
         raise BanditsError("no try has worked")
     say("")
-    for line in result.table.drop(columns="seconds").head(TOP).to_string(index=False).splitlines():
+    top = result.ranking[:TOP]
+    table = pd.DataFrame([one.settings | {"value": one.value} for one in top])
+    if any(one.n > 1 for one in top):
+        table.insert(len(table.columns), "tries", [one.n for one in top], allow_duplicates=True)
+    for line in table.to_string(index=False).splitlines():
         say(line)
     if failed := sum(bool(attempt.error) for attempt in result.tries):
         say(f"{failed:,} of {len(result.tries):,} tries failed: see the column error of tries.csv")

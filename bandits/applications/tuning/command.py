@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+import math
 import re
-import shlex
 import shutil
-import subprocess
 import sys
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from threading import Event
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
+from ._output import value_in
+from ._process import output_of, words_of
 
 __all__ = ["Command"]
 
-NUMBER = r"[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?|nan|inf"
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
 
@@ -26,10 +27,15 @@ class Command:
     Attributes:
         text: The command.
         metric: Name before the number that counts, as in ``loss: 0.31``; None takes the last number of the last line.
+        timeout: Seconds after which it is ended, with its children; None for no limit.
+        stop: Set it to end the calls that are running.
     """
 
     text: str
     metric: str | None = None
+    timeout: float | None = None
+    stop: Event = field(default_factory=Event, init=False, repr=False, compare=False)
+    _first: dict[str, str] = field(default_factory=dict, init=False, repr=False, compare=False)
 
     @property
     def settings(self) -> set[str]:
@@ -47,25 +53,26 @@ class Command:
                 f"the command has no placeholder {{{unused[0]}}} for the hyperparameter of that name.{hint}"
             )
 
+    def words(self, **settings: Any) -> list[str]:
+        """The program and its arguments, with these settings in their placeholders; others stay."""
+        try:
+            words = words_of(self.text)
+        except ValueError as error:
+            raise BadParameter(f"cannot split the command {self.text!r} into words: {str(error).lower()}") from None
+        return [PLACEHOLDER.sub(lambda match: str(settings.get(match[1], match[0])), word) for word in words]
+
     def __call__(self, **settings: Any) -> float:
-        """Run it and return the number; raise `RuntimeError` if it fails or prints none."""
-        words = [PLACEHOLDER.sub(lambda match: str(settings[match[1]]), word) for word in shlex.split(self.text)]
+        """Run it and return the number; raise `RuntimeError` if it fails, takes too long, or prints none."""
+        words = self.words(**{name: settings[name] for name in self.settings})
         if words[0] == "python" and shutil.which("python") is None:  # some systems call it python3
             words[0] = sys.executable
-        done = subprocess.run(words, capture_output=True, text=True, errors="replace", check=False)
-        if done.returncode:
-            last = (done.stderr.strip() or done.stdout.strip() or "it printed nothing").splitlines()[-1]
-            raise RuntimeError(f"exit status {done.returncode}: {last}")
-        return self.value_in(done.stdout)
+        value, unit = value_in(output_of(words, self.timeout, self.stop), self.metric)
+        if math.isfinite(value) and unit != (first := self._first.setdefault("unit", unit)):
+            raise RuntimeError(
+                f"it printed {value:g}{unit}, but an earlier value had the unit '{first}': print one unit"
+            )
+        return value
 
     def value_in(self, printed: str) -> float:
-        """The number that counts in what the command printed; raise `RuntimeError` if there is none."""
-        if self.metric is not None:
-            name = rf"(?<![\w-]){re.escape(self.metric)}[\"']?\s*[:=]?\s*({NUMBER})"
-            if numbers := re.findall(name, printed):
-                return float(numbers[-1])
-            raise RuntimeError(f"it printed no number after '{self.metric}'")
-        last = (printed.strip().splitlines() or [""])[-1]
-        if numbers := re.findall(rf"(?<![\w.])(?:{NUMBER})(?![\w.])", last):
-            return float(numbers[-1])
-        raise RuntimeError(f"no number in the last line that it printed: {last!r:.80}")
+        """The number that counts in what the command printed; raise `RuntimeError` if there is none, or in doubt."""
+        return value_in(printed, self.metric)[0]

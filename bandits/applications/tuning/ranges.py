@@ -13,6 +13,7 @@ from ...errors import BadParameter
 __all__ = ["Range", "ranges_of"]
 
 WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
+DIGITS = 6  # significant digits of a real value
 
 
 @dataclass(frozen=True)
@@ -43,7 +44,21 @@ class Range:
         low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
         value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
         value = min(max(value, self.low), self.high)
-        return round(value) if self.whole else float(f"{value:.6g}")
+        if self.whole:
+            return round(value)
+        narrow = max(abs(self.low), abs(self.high)) / (self.high - self.low)
+        digits = max(DIGITS, 3 + math.ceil(math.log10(narrow)))  # at least 100 values, however narrow the interval
+        return min(max(float(f"{value:.{digits}g}"), self.low), self.high)
+
+    @property
+    def size(self) -> float:
+        """Number of its values; infinite for an interval of real numbers."""
+        return len(self.values) or (int(self.high - self.low) + 1 if self.whole else math.inf)
+
+    @property
+    def grid(self) -> Sequence[Any]:
+        """All its values; of an interval of real numbers, the ends."""
+        return self.values or (range(int(self.low), int(self.high) + 1) if self.whole else (self.low, self.high))
 
     def __str__(self) -> str:
         if self.values:

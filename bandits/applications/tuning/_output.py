@@ -1,0 +1,72 @@
+"""Read the value of the objective from what a command printed. Output that has two readings is refused."""
+
+from __future__ import annotations
+
+import re
+
+from ...errors import did_you_mean
+
+_NUMBER = r"[-+]?(?:(?:\d+(?:\.\d+|\.(?![\w.](?<![eE])))?|\.\d+)(?:[eE][-+]?\d+)?|(?i:nan|inf(?:inity)?)\b)"
+# Everything that hangs together with a number, such as 1,234.5 or 12:30, and its unit, such as ms or %
+_TOKEN = rf"(?P<digits>{_NUMBER}(?:[,.:/_-]{_NUMBER})*)(?P<unit>%|[^\W\d_]\w*(?:[-+]\d+)?)?"
+_THOUSANDS = re.compile(r"[-+]?[1-9]\d{0,2}(?:(?:,\d{3})+\.\d+|(?:,\d{3}){2,})")
+_WRAPPER = r"(?:[\w.]+\()?[\[\"']*"  # as in tensor([0.3]) and np.float64(0.3)
+_COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+
+
+def value_in(printed: str, metric: str | None) -> tuple[float, str]:
+    """The last value of a metric, or without one the last number of the last line; and its unit.
+
+    Raises:
+        RuntimeError: There is no such number, or it could be read in two ways.
+    """
+    text = "\n".join(_COLOURS.sub("", printed).replace("\N{MINUS SIGN}", "-").splitlines()).strip()
+    return _last_number(text.rpartition("\n")[2]) if metric is None else _named_number(text, metric)
+
+
+def _last_number(line: str) -> tuple[float, str]:
+    tokens = list(re.finditer(rf"(?<![\w.]){_TOKEN}", line))
+    if not tokens:
+        raise RuntimeError(f"no number in the last line that it printed: {line!r:.80}")
+    last = tokens[-1]
+    digits, unit = last["digits"], last["unit"] or ""
+    alone = not re.search(r"[^\W\d]", line)  # then commas may separate columns
+    if (unit.strip("%") and len(tokens) > 1) or (alone and _THOUSANDS.fullmatch(digits)):
+        raise RuntimeError(f"cannot tell which number counts in {line!r:.80}: print a name before it, and add --metric")
+    if "." in (column := digits.rpartition(",")[2]) and not _THOUSANDS.fullmatch(digits):
+        digits = column
+    return _read(digits, unit)
+
+
+def _named_number(text: str, metric: str) -> tuple[float, str]:
+    """A value that is no number, such as None, counts too: an earlier epoch must not stand in for it."""
+    name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
+    sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
+    below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"  # alone in the next line; among others it is a cell of a table
+    number = rf"(?:{below}|{sign}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
+    found = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
+    if not found:
+        printed = re.findall(rf"([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
+        raise RuntimeError(f"it printed no number after '{metric}'.{did_you_mean(metric, printed)}".removesuffix("."))
+    found = [match for match in found if not match["path"]] or found
+    last, start = found[-1], text.rfind("\n", 0, found[-1].start()) + 1
+    rivals = {_full_name(m, metric): m["digits"] for m in found if m["path"] or m.start() >= start}
+    if len(set(rivals.values())) > 1:
+        names = " and ".join(f"'{each}'" for each in rivals)
+        raise RuntimeError(f"it printed {names}: give --metric a name that only one of them has")
+    if last["other"]:
+        raise RuntimeError(f"the last value of '{metric}' is no number: {last['other']!r:.40}")
+    return _read(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
+
+
+def _full_name(match: re.Match[str], metric: str) -> str:
+    """A metric with its path, as in ``val/loss``, or else with the word before it, as in ``val loss``."""
+    word = re.search(r"\b[^\W\d]+ \Z", match.string[max(0, match.start() - 40) : match.start()])
+    return (match["path"] or (word[0] if word else "")) + metric
+
+
+def _read(digits: str, unit: str) -> tuple[float, str]:
+    plain = digits.replace(",", "") if _THOUSANDS.fullmatch(digits) else digits
+    if not re.fullmatch(_NUMBER, plain) or re.search(r"\d", unit):
+        raise RuntimeError(f"cannot read '{digits}{unit}' as one number: print it in the form 1234.5")
+    return float(plain), unit

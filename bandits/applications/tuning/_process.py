@@ -1,0 +1,89 @@
+"""Run a program with a time limit, so that neither it nor its children outlive the search."""
+
+from __future__ import annotations
+
+import math
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from threading import Event
+from typing import IO, cast
+
+LOOK_S = 0.1  # between two looks at the clock and at the request to stop
+# Waits for a line. If its input ends without one, it ends a process group: politely, and after two seconds by force.
+_GUARD = """
+read line && exit
+kill -TERM -$0
+n=0
+while [ $((n += 1)) -le 20 ]; do kill -0 -$0 || exit; sleep 0.1; done
+kill -KILL -$0
+"""
+
+
+def words_of(command: str) -> list[str]:
+    """Split a command as a POSIX shell does; on Windows, a backslash is part of a path and escapes nothing.
+
+    Raises:
+        ValueError: A quotation mark is not closed.
+    """
+    lexer = shlex.shlex(command, posix=True)
+    lexer.whitespace_split, lexer.commenters = True, ""
+    if sys.platform == "win32":
+        lexer.escape = ""
+    return list(lexer)
+
+
+def as_typed(words: Sequence[str]) -> str:
+    """Words as the user's shell takes them."""
+    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+
+
+def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
+    """Run a program and return what it printed.
+
+    Raises:
+        RuntimeError: It failed, took longer than ``timeout`` seconds, or was ended because ``stop`` was set.
+    """
+    deadline, pipe = time.monotonic() + (timeout or math.inf), subprocess.PIPE
+    apart = sys.platform != "win32"  # on Windows, it stays in the console, whose Ctrl-C reaches it
+    with (
+        subprocess.Popen(words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=apart) as run,
+        _guarded(run),
+    ):
+        while True:
+            try:
+                printed, errors = run.communicate(timeout=LOOK_S)
+                break
+            except subprocess.TimeoutExpired:
+                if stop.is_set():
+                    raise RuntimeError("interrupted") from None
+                if time.monotonic() > deadline:
+                    raise RuntimeError(f"stopped at the time limit of {timeout:g} s") from None
+    if run.returncode:
+        last = (errors.strip() or printed.strip() or "it printed nothing").splitlines()[-1]
+        raise RuntimeError(f"exit status {run.returncode}: {last}")
+    return printed
+
+
+@contextmanager
+def _guarded(run: subprocess.Popen[str]) -> Iterator[None]:
+    """End a process and its children if the block raises. Except on Windows, also if this process is killed."""
+    if sys.platform == "win32":
+        try:
+            yield
+        except BaseException:
+            subprocess.run(["taskkill", "/F", "/T", "/PID", str(run.pid)], capture_output=True, check=False)
+            raise
+        return
+    words, silent = ["/bin/sh", "-c", _GUARD, str(run.pid)], subprocess.DEVNULL
+    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=silent, stderr=silent, start_new_session=True) as guard:
+        try:
+            yield
+        except BaseException:
+            cast("IO[bytes]", guard.stdin).close()
+            run.wait()  # until then it counts as a member of its group
+            raise
+        guard.communicate(b"\n")

@@ -1,0 +1,42 @@
+"""The search space of ``bandits tune``, from its ``--sweep`` options."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from ..errors import BadParameter
+from .experiments import parse_assignment
+
+_BETWEEN = re.compile(r"\s*[\[,]\s*")
+
+
+def search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str, list[str]]]:
+    """``lr=0.0001..0.1`` and ``v=[3.9,3.10]`` as `search` takes them; and each list's values as typed."""
+    space: dict[str, Any] = {}
+    typed: dict[str, list[str]] = {}
+    for sweep in sweeps:
+        name, values = parse_assignment(sweep)
+        if name in space:
+            raise BadParameter(f"--sweep gives {name} two ranges: leave out one")
+        if isinstance(values, str) and ".." in values:
+            values = tuple(parse_assignment(f"{name}={end}")[1] for end in values.split("..", 1))
+        elif isinstance(values, list):
+            typed[name] = _as_typed(sweep.partition("=")[2], len(values))
+        space[name] = values
+    return space, typed
+
+
+def _as_typed(text: str, n: int) -> list[str]:
+    """The n items of a list, of JSON or of words, without their quotation marks."""
+    try:
+        json.loads(text)
+    except (ValueError, RecursionError):
+        return [word.strip(" '") for word in text[1:-1].split(",")]
+    items, end = [], 0
+    while len(items) < n and (between := _BETWEEN.match(text, end)):
+        value, end = json.JSONDecoder().raw_decode(text, between.end())
+        items.append(value if isinstance(value, str) else text[between.end() : end])
+    return items

@@ -1,0 +1,209 @@
+"""A command as an objective: what it is given, what is read from its output, and that it ends with the search."""
+
+from __future__ import annotations
+
+import csv
+import math
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import nullcontext
+from pathlib import Path
+from types import SimpleNamespace
+
+import numpy as np
+import pytest
+
+from bandits import search
+from bandits.applications.tuning import _process
+from bandits.applications.tuning.command import Command
+from bandits.cli._search_space import search_space
+from bandits.errors import BadParameter
+
+posix = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
+RANDOM = ("--by", "random_search", "--goal", "min", "--quiet")
+
+
+@pytest.mark.parametrize(
+    ("printed", "metric", "value"),
+    [
+        ("epoch 1 loss: 0.9\nepoch 2 loss: NaN", "loss", math.nan),
+        ("loss: 0.9\nloss: -nan", "loss", math.nan),
+        ('{"loss": 0.9}\n{"loss": Infinity}', "loss", math.inf),
+        ("loss: 0.9\nloss: tensor(nan, grad_fn=<Mean>)", "loss", math.nan),
+        ("{'loss': np.float64(0.25)}", "loss", 0.25),
+        ("epoch 2 NaN", None, math.nan),
+        ("After epoch 10 the loss is 0.31.", None, 0.31),
+        ("loss: 0.9\nIn the end the loss is 3.", "loss", 3),
+        ("acc: 0.7 acc5: 0.95 acc@5: 0.95 acc-5: 0.95 acc 5: 0.95", "acc", 0.7),
+        ("acc: 0.7 acc5: 0.95", "acc5", 0.95),
+        ("loss: 1,234.5", "loss", 1234.5),
+        ("loss: 1,234.5", None, 1234.5),
+        ("10,0.31", None, 0.31),
+        ("loss=3,acc=4", "loss", 3),
+        ("loss: 0.31\nsaving loss info", "loss", 0.31),
+        ("loss: 0.31\nval/loss: 0.5", "loss", 0.31),
+        ("val/loss: 0.6\nval/loss: 0.5", "loss", 0.5),
+        ("train loss: 0.3 val loss: 0.5", "val loss", 0.5),
+        ("\x1b[1mloss\x1b[0m: \x1b[32m\N{MINUS SIGN}0.5\x1b[0m", "loss", -0.5),
+        ("\x1b[32m0.5\x1b[0m", None, 0.5),
+        ("loss: 0.9\rbest loss: 0.5\r\n", "loss", 0.5),
+        ("loss:\n  1.e-3\n", "loss", 0.001),
+        ("Accuracy: 9500/10000 (95%)", "Accuracy", 9500),
+        ("epoch 3: 95.5%", None, 95.5),
+        ("time: 12ms", "time", 12),
+    ],
+)
+def test_the_last_value_is_read_as_it_is_meant(printed, metric, value):
+    np.testing.assert_equal(Command("x", metric).value_in(printed), value)
+
+
+@pytest.mark.parametrize(
+    ("printed", "metric", "why"),
+    [
+        ("acc5: 0.95", "acc", "no number after 'acc'. Did you mean 'acc5'"),
+        ("loss: 0.9\nloss: None", "loss", "no number: 'None'"),
+        ("loss: 0,31", "loss", "'0,31'"),
+        ("loss: 1,234", "loss", "'1,234'"),
+        ("1.234,5", None, "'1.234,5'"),
+        ("10,200.5", None, "cannot tell which"),
+        ("time: 1:23", "time", "'1:23'"),
+        ("time: 1m30s", "time", "'1m30s'"),
+        ("loss: 1.0D-03", "loss", "'1.0D-03'"),
+        ("finished 2026-05-01", None, "'2026-05-01'"),
+        ("epoch 10 took 0.31s", None, "add --metric"),
+        ("epoch loss\n1 0.9\n2 0.5", "loss", "no number after"),
+        ("train loss: 0.3 val loss: 0.5", "loss", "'train loss' and 'val loss'"),
+        ("val/loss: 0.5\ntrain/loss: 0.3", "loss", "'val/loss' and 'train/loss'"),
+    ],
+)
+def test_output_in_doubt_is_refused(printed, metric, why):
+    with pytest.raises(RuntimeError, match=why):
+        Command("x", metric).value_in(printed)
+
+
+def test_whatever_python_prints_of_a_number_is_read_back():
+    draw = np.random.default_rng(0)
+    for number in (draw.normal(size=200) * 10.0 ** draw.integers(-12, 12, 200)).tolist():
+        for text in (repr(number), f"{number:.3E}", f"{number:+,.2f}", f"{number:.0f}"):
+            for line in ("step 7 loss: {}", 'step 7, "loss": {}}}', "step 7: the loss is {}.", "step=7 loss={}, ok"):
+                read = [Command("x", metric).value_in(line.format(text)) for metric in ("loss", None)]
+                assert read == [float(text.replace(",", ""))] * 2
+
+
+@posix
+def test_values_in_two_units_are_not_compared():
+    command = Command("echo time: {t}", "time")
+    assert command(t="900ms") == 900
+    with pytest.raises(RuntimeError, match=r"1\.2s.*'ms'"):
+        command(t="1.2s")
+
+
+@pytest.mark.parametrize(
+    ("text", "typed"),
+    [
+        ("[3.1,3.10, true ,1e3,null]", ["3.1", "3.10", "true", "1e3", "null"]),
+        ("[007,'3.10',a]", ["007", "3.10", "a"]),
+        ('["a,b", [1,2.50]]', ["a,b", "[1,2.50]"]),
+    ],
+)
+def test_values_of_a_list_keep_their_spelling(text, typed):
+    assert search_space([f"v={text}"])[1] == {"v": typed}
+
+
+def test_a_hyperparameter_has_one_range():
+    with pytest.raises(BadParameter, match="two ranges"):
+        search_space(["v=1..2", "v=3..4"])
+
+
+@posix
+def test_a_command_gets_values_as_typed_and_each_once(bandits, tmp_path):
+    (script := tmp_path / "t.sh").write_text('echo "$1" >> "$0.seen"; case $1 in 1e3) echo 1;; *) echo 2;; esac')
+    how = ("tune", f"sh {script} {{v}}", "--sweep", "v=[3.1,3.10,true,1e3]", *RANDOM, "--out", tmp_path / "run")
+    found = bandits(*how, "--budget", 20, "--json").json
+    assert sorted(Path(f"{script}.seen").read_text().split()) == ["1e3", "3.1", "3.10", "true"]
+    assert (found["best"]["settings"], found["best"]["command"]) == ({"v": 1000.0}, f"sh {script} 1e3")
+    script.write_text("echo 3")
+    with pytest.warns(UserWarning, match=r"t\.sh has changed"):
+        search(Command(how[1]), {"v": ["3.1", "3.10", "true", "1e3"]}, tries=4, by="random_search", out=how[-1])
+
+
+@posix
+def test_another_command_or_metric_needs_another_folder(bandits, tmp_path):
+    how = ("--sweep", "a=1..9", *RANDOM, "--budget", 2, "--out", tmp_path / "run")
+    bandits("tune", "echo x: {a} y: 1", *how)
+    assert "objective" in bandits("tune", "echo x: 10{a} y: 1", *how).err
+    assert "metric None instead of 'x'" in bandits("tune", "echo x: {a} y: 1", "--metric", "x", *how).err
+    assert "Best of 2" in bandits("tune", "echo  x:  {a} y: 1", *how).out
+
+
+def has_ended(pid_file):
+    """Whether the process ends within five seconds; in a container, an orphan may stay a zombie."""
+    psutil = pytest.importorskip("psutil")
+    try:
+        for _ in range(250):
+            if psutil.Process(int(pid_file.read_text())).status() == psutil.STATUS_ZOMBIE:
+                return True
+            time.sleep(0.02)
+    except psutil.NoSuchProcess:
+        return True
+    return False
+
+
+@posix
+def test_a_time_limit_ends_a_command_and_its_children(bandits, tmp_path):
+    (script := tmp_path / "t.sh").write_text('[ $1 = slow ] && { sleep 30 & echo $! > "$0.pid"; wait; }; echo 1')
+    how = ("--sweep", "v=[slow,fast]", *RANDOM, "--budget", 2, "--task-timeout", 1, "--out", tmp_path / "run")
+    assert "v=fast" in bandits("tune", f"sh {script} {{v}}", *how).out
+    with (tmp_path / "run" / "tries.csv").open() as stream:
+        assert "time limit of 1 s" in {row["v"]: row["error"] for row in csv.DictReader(stream)}["slow"]
+    assert has_ended(tmp_path / "t.sh.pid")
+
+
+@pytest.mark.parametrize(("seconds", "limit", "said"), [(0, 60, "with 2."), (60, 0.2, "time limit of 0.2 s")])
+def test_a_function_has_a_time_limit_too(bandits, tmp_path, seconds, limit, said):
+    (file := tmp_path / "train.py").write_text(f"import time\ndef loss(x):\n    time.sleep({seconds})\n    return 2\n")
+    how = ("--sweep", "x=1..9", *RANDOM, "--budget", 1, "--task-timeout", limit, "--out", tmp_path / "run")
+    assert said in bandits("tune", f"{file}:loss", *how).out
+
+
+@posix
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL"])
+def test_children_end_with_the_search(tmp_path, name):
+    (script := tmp_path / "t.sh").write_text('sleep 30 & echo $! > "$0.new"; mv "$0.new" "$0.pid"; wait')
+    how = ("--sweep", "x=1..9", *RANDOM, "--budget", "3", "--out", str(tmp_path / "run"))
+    with subprocess.Popen([sys.executable, "-m", "bandits", "tune", f"sh {script} {{x}}", *how]) as tune:
+        while tune.poll() is None and not (tmp_path / "t.sh.pid").exists():
+            time.sleep(0.02)
+        time.sleep(0.2)
+        os.kill(tune.pid, getattr(signal, name))
+        assert has_ended(tmp_path / "t.sh.pid")
+    assert (tmp_path / "run" / "tries.csv").read_text().splitlines() == ["x,value,seconds,error"]
+
+
+def test_windows_keeps_backslashes_and_ends_children_by_taskkill(monkeypatch):
+    """With the values that Windows gives; nothing is started."""
+    monkeypatch.setattr(_process, "sys", SimpleNamespace(platform="win32"))
+    words = Command(r'"C:\My tools\train.exe" \\server\a.csv C:\runs\{lr}').words(lr=1)
+    assert words == [r"C:\My tools\train.exe", r"\\server\a.csv", r"C:\runs\1"]
+    assert _process.as_typed(words) == r'"C:\My tools\train.exe" \\server\a.csv C:\runs\1'
+
+    def never_ends(timeout):
+        raise subprocess.TimeoutExpired("train", timeout)
+
+    started = []
+    monkeypatch.setattr(
+        subprocess, "Popen", lambda *_, **how: nullcontext(SimpleNamespace(pid=7, communicate=never_ends))
+    )
+    monkeypatch.setattr(subprocess, "run", lambda words, **how: started.append(words))
+    with pytest.raises(RuntimeError, match="time limit"):
+        Command("train", timeout=0.001)()
+    assert started == [["taskkill", "/F", "/T", "/PID", "7"]]
+
+
+def test_an_open_quotation_is_refused_before_anything_runs(bandits, tmp_path):
+    how = ("--sweep", "x=1..9", *RANDOM, "--budget", 2, "--out", tmp_path / "run")
+    assert "no closing quotation" in bandits("tune", "echo '{x}", *how).err
+    assert not (tmp_path / "run").exists()

@@ -1,0 +1,154 @@
+"""Which settings a search tries, which of them wins, and how its folder goes on."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections import Counter
+from functools import partial
+
+import numpy as np
+import pytest
+
+from bandits import external_optimiser, search
+from bandits.applications.tuning._ranking import ranked
+from bandits.applications.tuning.ranges import ranges_of
+from bandits.errors import BadParameter, RunFolderError
+
+RATES = {"a": 0.5, "b": 0.5, "c": 0.9, "d": 0.5, "e": 0.5}
+GRID = {"depth": (2, 8), "width": (4, 16)}
+OLD_TRIES = """\
+depth,width,value,seconds,error
+8,14,13.0,0.0,
+8,14,13.0,0.0,
+8,14,13.0,0.0,
+8,13,10.0,0.0,
+8,13,10.0,0.0,
+"""
+
+
+def score(prompt, seed):
+    return float(np.random.default_rng(seed).random() < RATES[prompt])
+
+
+def bowl(depth, width):
+    return (depth - 5) ** 2 + (width - 12) ** 2
+
+
+@pytest.mark.parametrize("by", ["random_search", "ucb1", "sequential_halving"])
+def test_the_best_mean_wins(by):
+    for seed in (0, 1000, 2000):
+        found = search(score, {"prompt": list(RATES)}, tries=150, by=by, goal="max", seed=seed, at_once=4)
+        own = [one.value for one in found.tries if one.settings["prompt"] == "c"]
+        assert (found.best.settings, found.best.n, len(found.tries)) == ({"prompt": "c"}, len(own), 150)
+        assert found.best.value == pytest.approx(np.mean(own))
+
+
+def test_one_lucky_try_does_not_beat_many_good_ones():
+    often, coin = [0] * 90 + [1] * 10, [0, 1] * 5
+    assert ranked([[0], coin, often, coin, coin])[0] == 2
+    assert ranked([[1.1] * 50, [1.0], [3.0]]) == [1, 0, 2], "without noise, one try is enough"
+    assert ranked([[2, 2.1] * 9, [1], [5, 1e200], [math.nan], [0, math.nan]]) == [1, 0, 2, 4]
+
+
+@pytest.mark.parametrize(("goal", "value"), [("min", -math.inf), ("max", math.inf), ("min", math.nan)])
+def test_a_diverged_try_never_wins(goal, value):
+    found = search(lambda x: value if x else 1.0, {"x": [1, 0]}, tries=2, by="random_search", goal=goal)
+    assert found.best.settings == {"x": 0}
+
+
+def test_failures_of_the_winner_with_new_seeds_are_said():
+    found = search(
+        lambda x, seed: x if seed < 9 or seed % 2 else math.nan, {"x": (0.0, 1.0)}, tries=3, by="random_search"
+    )
+    assert "failed with 3 of 5 new seeds" in str(found)
+
+
+def test_a_bandit_spends_the_budget_on_the_best_setting_in_any_unit(tmp_path):
+    def counts(unit, tries=120, out=None):
+        noisy = lambda n, seed: unit * (50 + abs(n - 2) + np.random.default_rng(seed).normal() / 2)
+        return Counter(one.settings["n"] for one in search(noisy, {"n": (0, 4)}, tries=tries, by="ucb1", out=out).tries)
+
+    counts(1.0, 13, tmp_path)
+    assert counts(1.0, out=tmp_path) == counts(2.0**-20) == counts(2.0**20)
+    assert counts(1.0)[2] > 60
+    with pytest.raises(BadParameter, match="x is an interval of real numbers"):
+        search(lambda x: x, {"x": (0.0, 1.0)}, tries=9, by="ucb1")
+    with pytest.raises(BadParameter, match="each of 91 settings"):
+        search(bowl, GRID, tries=100, by="ucb1")
+
+
+@pytest.mark.parametrize(("by", "at_once"), [("random_search", 3), ("nelder_mead", 1), ("cma", 4), ("tpe", 2)])
+def test_without_a_seed_nothing_runs_twice_also_after_a_resume(by, at_once, tmp_path):
+    pytest.importorskip({"cma": "cma", "tpe": "optuna"}.get(by, "scipy"))
+    calls, small = [], {"depth": (4, 6), "width": [11, 12, 13, 14]}
+
+    def counted(depth, width):
+        calls.append((depth, width))
+        return bowl(depth, width)
+
+    search(counted, small, tries=7, by=by, at_once=at_once, out=tmp_path)
+    found = search(counted, small, tries=40, by=by, at_once=at_once, out=tmp_path)
+    assert sorted(calls) == [(depth, width) for depth in (4, 5, 6) for width in (11, 12, 13, 14)]
+    assert found.best.value == 0
+    assert "Every setting was tried" in str(found)
+
+
+def test_an_optimiser_that_is_stuck_does_not_hold_up_the_search():
+    external_optimiser("stuck", lambda box, seed: lambda function: box[:, 0])
+    assert len({one.label for one in search(bowl, GRID, tries=6, by="stuck").tries}) == 6
+
+
+def test_nelder_mead_descends_on_whole_numbers():
+    """25 random settings of 91 have the best one in 27 % of searches."""
+    assert sum(search(bowl, GRID, tries=25, by="nelder_mead", seed=s).best.value == 0 for s in range(10)) >= 8
+
+
+def test_values_stay_inside_a_narrow_interval():
+    (narrow,) = ranges_of({"beta": (0.9999991, 0.9999999)}).values()
+    values = {narrow.at(share) for share in np.linspace(0, 1, 50).tolist()}
+    assert (len(values), min(values), max(values)) == (50, 0.9999991, 0.9999999)
+
+
+def test_formulas_are_guarded_and_the_search_goes_on(tmp_path):
+    how = {"settings": {"v": ["=1+1", "-O2", "-3", "a\nb"]}, "tries": 4, "by": "random_search", "out": tmp_path}
+    first = search(lambda v: -1.0, **how)
+    lines = (tmp_path / "tries.csv").read_bytes().decode().split("\r\n")[1:-1]
+    assert {tuple(line.split(",")[:2]) for line in lines} == {(v, "-1.0") for v in ("'=1+1", "'-O2", "-3", r"a\nb")}
+    assert search(lambda v: 1 / 0, **how).tries == first.tries
+
+
+def test_line_ends_and_a_torn_last_line_do_no_harm(tmp_path):
+    how, file = {"tries": 4, "by": "random_search", "out": tmp_path}, tmp_path / "tries.csv"
+    values = [one.value for one in search(bowl, GRID, **how).tries]
+    file.write_bytes(file.read_bytes().replace(b"\r\n", b"\n")[:-7])
+    for _ in range(2):
+        assert [one.value for one in search(bowl, GRID, **how).tries] == values
+    file.write_text("depth,width,value,seconds,error\n1,2\n")
+    with pytest.raises(RunFolderError, match="damaged at try 1"):
+        search(bowl, GRID, **how)
+
+
+def test_a_folder_knows_its_function_and_the_versions_of_its_optimiser(tmp_path):
+    how = {"settings": {"width": (4, 16)}, "tries": 3, "by": "random_search", "out": tmp_path}
+    search(partial(bowl, depth=1), **how)
+    for other in (partial(bowl, depth=2), lambda width: 0.0):
+        with pytest.raises(RunFolderError, match=r"objective 'bowl\(depth=1\)'"):
+            search(other, **how)
+    about = json.loads((tmp_path / "search.json").read_text())
+    assert about["versions"]["optuna"] == pytest.importorskip("optuna").__version__
+    (tmp_path / "search.json").write_text(json.dumps(about | {"versions": {"optuna": "4.0.0"}}))
+    (tmp_path / "tries.csv").write_text("width,value,seconds,error\n99,1,1,\n")
+    with pytest.raises(RunFolderError, match=r"began with optuna 4\.0\.0"):
+        search(partial(bowl, depth=1), **how)
+
+
+def test_a_folder_of_version_0_2_0_goes_on_after_its_repetitions(tmp_path):
+    """That version wrote these files."""
+    about = {"settings": {"depth": "2 to 8", "width": "4 to 16"}, "by": "nelder_mead", "goal": "min"}
+    (tmp_path / "search.json").write_text(json.dumps(about | {"seed": 0, "at_once": 1}))
+    (tmp_path / "tries.csv").write_text(OLD_TRIES)
+    for tries in (9, 12):
+        found = search(bowl, GRID, tries=tries, by="nelder_mead", out=tmp_path)
+    labels = [one.label for one in found.tries]
+    assert len(set(labels)) == len(set(labels[:5])) + 7 < 12
