@@ -61,9 +61,16 @@ def tune(
     Example: bandits tune guided.py --sweep 'guided.weight=[1,2,4,8]' --metric sharpness --budget 100
     """
     if "{" in target or ".py:" in target:  # a command, or a function in a file
-        unused = {"backend": execution.backend != "auto", "ray-address": execution.ray_address, "batch": batch}
-        unused |= {"device": execution.device != "auto", "gpus-per-job": execution.gpus_per_job}
-        for flag, given in (unused | {"report": display.report, "keep": changes.keep}).items():
+        flags = {
+            "backend": execution.backend != "auto",
+            "ray-address": execution.ray_address,
+            "device": execution.device != "auto",
+            "gpus-per-job": execution.gpus_per_job,
+            "batch": batch,
+            "report": display.report,
+            "keep": changes.keep,
+        }
+        for flag, given in flags.items():
             if given:
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
         _search(target, metric, goal, budget, _agent(by or "tpe"), changes, execution, out, display)

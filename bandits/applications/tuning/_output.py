@@ -46,7 +46,7 @@ def _named_number(text: str, metric: str) -> tuple[float, str]:
     number = rf"(?:{below}|{sign}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
     found = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
     if not found:
-        printed = re.findall(rf"([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
+        printed = re.findall(rf"(?<![\w@/.-])([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
         raise RuntimeError(f"it printed no number after '{metric}'.{did_you_mean(metric, printed)}".removesuffix("."))
     found = [match for match in found if not match["path"]] or found
     last, start = found[-1], text.rfind("\n", 0, found[-1].start()) + 1

@@ -22,7 +22,7 @@ def ranked(costs: Sequence[Sequence[float]]) -> list[int]:
         return []
     worst = max(own[np.isfinite(own)].max() for own in groups.values())
     filled = [np.where(np.isfinite(own), own, worst) for own in groups.values()]
-    failed = [float(np.mean(~np.isfinite(own))) for own in groups.values()]
+    failed = np.array([np.mean(~np.isfinite(own)) for own in groups.values()])
     with np.errstate(all="ignore"):  # squares of a diverged loss may overflow
         n, means = np.array([len(own) for own in filled]), np.array([own.mean() for own in filled])
         within = np.median([v for own in filled if len(own) > 1 for v in [own.var(ddof=1)] * (len(own) - 1)] or [0.0])
