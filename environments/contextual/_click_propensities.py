@@ -22,9 +22,10 @@ import numpy as np
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["EQUAL", "SHARES", "check_propensities", "propensities"]
+__all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "propensities"]
 
 EQUAL, SHARES = "equal", "shares"  # in place of a column of propensities
+FLOOR = 0.01  # of the propensities, which a bandit should keep if its log is to be evaluated
 LEAST_WEALTH = 2000.0  # at which a log is refused
 TOLERATED = 0.05  # share of all visitors that an arm may have too many or too few: it changes little
 MOST_CHECKED = 100_000  # rows
@@ -117,7 +118,8 @@ def check_propensities(
     expected = rows[worst.arm] * n / (1 / propensity[shown == worst.arm]).sum()
     raise ValueError(
         f"{path}: the propensities do not fit: arm {arm!r} was shown in {rows[worst.arm]:,} of {n:,} rows, but they "
-        f"imply {expected:,.0f}. Check that this is the right column, and that the arm was always available."
+        f"imply {expected:,.0f}. Check that this is the right column, and that the arm was always available: "
+        f"a bandit needs a floor on its propensities, such as {FLOOR}."
     )
 
 

@@ -4,6 +4,9 @@ The groups of a feature are its categories, its quartiles, or parts of the day, 
 The best arm of each group is learnt on one half of the log, by self-normalised inverse propensity scoring (SNIPS). The
 rule's value is estimated on the other half, by inverse propensity scoring (IPS) with the mean reward as a baseline.
 Then the halves are swapped. So a rule that fits noise shows no gain.
+
+A bandit may never show an arm to some group in some period. There the baseline is the mean reward of that group and
+period, so that a trend is no gain, and the variance is at least that of equally noisy rows.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ class Groups:
 
 def best_rule(
     log: Table, features: Iterable[str], shown: IntArray, reward: FloatArray, propensity: FloatArray,
-    arms: Sequence[str],
+    arms: Sequence[str], period: IntArray | None = None,
 ) -> dict[str, Any] | None:  # fmt: skip  # arguments in rows that belong together
     """Find the rule with the most significant gain over the best single arm, in plain data; None if there is none.
 
@@ -78,17 +81,25 @@ def best_rule(
     rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
         group, shape = groups.code, (len(groups), len(arms))
-        value, gain = np.empty((2, len(shown)))
+        value, gain, weight = np.empty((3, len(shown)))
+        level = None
+        if period is not None:
+            cell = np.unique(period * len(groups) + group, return_inverse=True)[1]
+            level = (np.bincount(cell, reward) / np.bincount(cell))[cell]
         for learns in (half, ~half):
             table, alone, mean = _means(group, shown, reward, 1 / propensity, learns, shape)
             rest = ~learns
-            above = (reward[rest] - mean) / propensity[rest]
+            baseline = mean if level is None else level[rest]
             follows = shown[rest] == table.argmax(axis=1)[group[rest]]
-            value[rest], gain[rest] = mean + above * follows, above * (follows ^ (shown[rest] == alone.argmax()))
-            gain[rest] *= np.where(follows, 1, -1)
-        spread = gain.std() / np.sqrt(len(gain))
-        p = float(ndtr(-gain.mean() / spread)) * len(grouped) if spread > 0 else 1.0
-        if p < LEVEL and (rule is None or p < rule["p"]):
+            above, differs = (reward[rest] - baseline) / propensity[rest], 1 * follows - (shown[rest] == alone.argmax())
+            value[rest], gain[rest] = baseline + above * follows, above * differs
+            weight[rest] = differs / propensity[rest]
+        least = 0.0 if period is None else reward.var() * (weight**2).mean()
+        spread = np.sqrt(max(gain.var(), least) / len(gain))
+        z = gain.mean() / spread if spread > 0 else 0.0
+        p = float(ndtr(-z)) * len(grouped)
+        # Noise on which the halves agree is a gain in both: without any pattern, the variance is up to twice as large.
+        if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
             everybody = np.ones(len(shown), dtype=np.bool_)
             best = _means(group, shown, reward, 1 / propensity, everybody, shape)[0].argmax(axis=1)
             show = [[arms[k], groups.described(best == k)] for k in dict.fromkeys(best.tolist())]

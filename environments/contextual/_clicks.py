@@ -7,6 +7,8 @@ are distributed as if every arm had been shown to every visitor with the same pr
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from typing import Any, TypeVar
@@ -20,8 +22,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
 from ._click_features import described, standard_columns
-from ._click_propensities import EQUAL, check_propensities, propensities
+from ._click_propensities import EQUAL, FLOOR, check_propensities, propensities
 from ._click_rules import best_rule
+from ._click_values import arm_values, periods
 from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
 from ._rows import context_of
 
@@ -51,6 +54,7 @@ class ClickLog:
         note: What was assumed while the file was read; None if nothing was.
         columns: Names of the columns with the arms and the rewards.
         rule: The best targeting rule: see `best_rule`.
+        period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
     """
 
     name: str
@@ -64,6 +68,7 @@ class ClickLog:
     note: str | None = None
     columns: tuple[str, str] = ("action", "reward")
     rule: dict[str, Any] | None = None
+    period: IntArray | None = None
 
     @cached_property
     def chance(self) -> float:
@@ -100,32 +105,9 @@ class ClickLog:
         return bool(np.isin(self.reward, (0.0, 1.0)).all())
 
     def by_arm(self) -> list[dict[str, Any]]:
-        """Estimate the mean reward of each arm by self-normalised inverse propensity scoring (SNIPS).
-
-        Returns:
-            One dict per arm: ``arm``, ``visitors`` (rows), ``mean``, ``counts_as`` (effective sample size), and ``sd``
-            (standard deviation of the rewards; None for clicks).
-        """
-        k, weight = self.action, 1 / self.propensity
-        rows, total = np.bincount(k), np.bincount(k, weight)
-        mean = np.bincount(k, weight * self.reward) / total
-        variance = np.bincount(k, (weight * (self.reward - mean[k])) ** 2) / total**2
-        size = total**2 / np.bincount(k, weight**2)
-        if self.clicks:  # as many as would leave a rate this uncertain
-            uneven = (variance > 0) & (size < rows - 1e-6)
-            size = np.where(uneven, mean * (1 - mean) / np.where(uneven, variance, 1), size)
-        size = np.maximum(size.round(), 1)
-        sd = np.sqrt(variance * size**2 / np.maximum(size - 1, 1))
-        return [
-            {
-                "arm": arm,
-                "visitors": int(rows[i]),
-                "counts_as": int(size[i]),
-                "mean": float(mean[i]),
-                "sd": None if self.clicks else float(sd[i]),
-            }
-            for i, arm in enumerate(self.arms)
-        ]
+        """Estimate the mean reward of each ``arm``: see `arm_values`."""
+        values = arm_values(self.action, self.reward, self.propensity, self.period, self.clicks)
+        return [{"arm": arm, **value} for arm, value in zip(self.arms, values, strict=True)]
 
     def about(self) -> dict[str, Any]:
         """Summarise the log in plain data."""
@@ -179,10 +161,16 @@ def click_log(
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}, expected at least two")
     rewards = log.numbers(reward, "rewards")
     likely = propensities(log, propensity, shown, arms)
-    columns, left_out = described(log, log.others(action, reward, propensity), features, rewards)
+    others = log.others(action, reward, propensity)
+    columns, left_out = described(log, others, features, rewards)
     equal = propensity == EQUAL and propensity not in log.frame.columns
     check_propensities(shown, likely, columns, arms, data, equal)
-    names = tuple(map(str, arms))
+    names, period = tuple(map(str, arms)), periods(shown, rewards, likely, _times(log, others))
+    if period is not None and likely.min() < 0.99 * (floor := min(FLOOR, 0.1 / len(arms))):
+        notes.append(
+            f"The logging policy changed over time, and propensities fall to {likely.min():.2g}, so the log says "
+            f"little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
+        )
     return ClickLog(
         name=data,
         features=standard_columns([part for parts in columns.values() for part in parts]) if columns else None,
@@ -194,8 +182,17 @@ def click_log(
         left_out=tuple(left_out),
         note=" ".join(filter(None, notes)) or None,
         columns=(action, reward),
-        rule=best_rule(log, columns, shown, rewards, likely, names),
+        rule=best_rule(log, columns, shown, rewards, likely, names, period),
+        period=period,
     )
+
+
+def _times(log: Table, names: Iterable[str]) -> Iterator[Any]:
+    """Those of the columns that hold a time in every row, as numbers (n,)."""
+    for name in names:
+        with suppress(ValueError):  # `described` names the columns that cannot be read
+            if (times := log.times(name)) is not None and times.notna().all():
+                yield times.rank().to_numpy()
 
 
 def _usual(log: Table, name: T, default: T, *usual: set[str]) -> T | str:

@@ -2,7 +2,8 @@
 
 Self-normalised inverse propensity scoring (SNIPS) estimates an arm's mean reward if every visitor saw it. As in inverse
 propensity scoring (IPS), a row has the weight 1 / propensity; the sum is then divided by that of the weights. Intervals
-and tests use the effective sample size, ``counts_as``. No policy has to be replayed for this.
+and tests use the effective sample size, ``counts_as``. No policy has to be replayed for this. Where a bandit collected
+the log, the estimates are adaptively weighted, and tests have their own effective sample size, ``compared_as``.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
     groups, n_best = [_group(arm) for arm in arms], len(about["by_place"]) if "by_place" in about else 1
     rows = []
     for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
-        low, high = interval(group, LEVEL)
+        low, high = interval(Group(arm["counts_as"], arm["mean"], arm["sd"]), LEVEL)
         p = [difference(group, best, LEVEL, groups=len(groups)).p for best in groups[:n_best] if k >= n_best]
         rows.append(
             {
@@ -79,10 +80,15 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
         words = _winner(rows, unit, shown)
     else:
         words = _open(rows, worse, unit)
-        if len(rows) == 2:
+        if len(rows) == 2 and not is_adaptive(about):  # a bandit would not go on showing both
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
             words += longer(sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
     return ArmComparison(tuple(rows), decided, bool(worse), words, page)
+
+
+def is_adaptive(about: Mapping[str, Any]) -> bool:
+    """Whether the estimates of the arms are adaptively weighted."""
+    return "compared_as" in about["by_arm"][0]
 
 
 def called(arm: str, column: str) -> str:
@@ -91,7 +97,7 @@ def called(arm: str, column: str) -> str:
 
 
 def _group(entry: Row) -> Group:
-    return Group(entry["counts_as"], entry["mean"], entry["sd"])
+    return Group(entry.get("compared_as", entry["counts_as"]), entry["mean"], entry["sd"])
 
 
 def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:

@@ -10,7 +10,7 @@ from ..._text.tables import Parts, TextTable
 from ..._text.wording import count
 from ...analysis.results.log import Log
 from ..ab_testing.verdict import p_text
-from .arms import ArmComparison, called
+from .arms import ArmComparison, called, is_adaptive
 from .phrases import Unit
 from .policies import conclusions, doubts
 
@@ -29,7 +29,7 @@ class ClickResult:
     Attributes:
         data: Name of the log.
         log: What the log holds, such as its ``rows``, ``features`` and the columns ``left_out``.
-        arms: SNIPS estimate of each arm's value: ``arms.rows``, ``arms.best``, and ``arms.words``.
+        arms: Estimate of each arm's value: ``arms.rows``, ``arms.best``, and ``arms.words``.
         learning: How each policy that was replayed did, the best first.
         pairs: Comparisons of these policies.
         visitors: How many each of them served.
@@ -101,6 +101,11 @@ class ClickResult:
         """What was assumed, how the policies were played, and what is doubtful."""
         about = self.log
         lines = [about["note"]] if about["note"] else []
+        if is_adaptive(about):
+            lines.append(
+                "Arms are compared within periods, by adaptively weighted AIPW. This assumes that the gaps between "
+                "them stay about the same."
+            )
         for name in about["features"]:
             if name.lower() in PLACE:
                 lines.append(f"If a page shows several arms, and the table has a row for each, add --position {name}.")

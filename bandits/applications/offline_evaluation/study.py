@@ -66,8 +66,8 @@ def clicks(
     """Evaluate arms and learning policies offline, on a log of clicks or other rewards (off-policy evaluation).
 
     Each arm's value is estimated by self-normalised inverse propensity scoring (SNIPS), with an interval from the
-    effective sample size. Learning policies are evaluated by replay of the log. For clicks on single arms, a fitted
-    simulator (the direct method) is shown beside the replay.
+    effective sample size; if a bandit collected the log, by adaptively weighted AIPW. Learning policies are evaluated
+    by replay of the log. For clicks on single arms, a fitted simulator (the direct method) is shown beside the replay.
 
     Args:
         data: A table with a row for each visitor: a data frame or a file; a log of Vowpal Wabbit or Yahoo; what ``obp``
