@@ -33,7 +33,7 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
             f"{', '.join(map(str, table.frame.columns[:10]))}. Name them model_a and model_b, and the column with the "
             "preferred option winner."
         )
-    shown = [table.frame[names[side]].astype(str).to_numpy() for side in pair]
+    shown = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
     first, second = codes.reshape(2, -1)
     ratings = bradley_terry(first, second, _share(table, pair, shown, names), len(options))
@@ -79,7 +79,7 @@ def _share(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[
     column = next((names[name] for name in WINNERS if name in names), None)
     if column is None:
         raise ValueError(f"{table.name}: no column with the preferred option was found. Name it winner.")
-    words = [str(cell).strip() for cell in table.frame[column]]
+    words = [str(cell).strip() for cell in table.as_written(column)]
     sides = [{pair[0], "a", "left", "1", "first"}, {pair[1], "b", "right", "2", "second"}]
     shares = []
     for row, (word, left, right) in enumerate(zip(words, *shown, strict=True)):

@@ -57,7 +57,7 @@ def read_guesses(
         if not np.isin(wrong[~np.isnan(wrong)], (0.0, 1.0)).all():
             raise BadParameter(f"{table.name}: column '{right}' must hold 1 for right and 0 for wrong")
     elif right is None and label is not None and guess is not None:
-        true, guessed = _cells(table, label), _cells(table, guess)
+        true, guessed = _comparable(table, label, guess)
         if None in guessed:
             row = guessed.index(None) + 1
             raise BadParameter(f"{table.name}: column '{guess}', row {row} is empty, expected a guess")
@@ -79,6 +79,16 @@ def read_guesses(
     texts = [as_text(cell) for cell in _cells(table, words[0])] if words else None
     names = [name for name in others if name not in words] if features is None else features
     return Guesses(table.features(names), wrong, mistakes, texts, guesses, table.note)
+
+
+def _comparable(table: Table, *names: str) -> list[list[Any]]:
+    """Columns of classes. Numbers count by value, so 01 is 1, unless one column has both: then all count as texts."""
+    columns = [_cells(table, name) for name in names]
+    if any(table.is_empty(name) or table.find(name) not in table.labels for name in names):
+        return columns
+    if any(table.as_written(name).nunique() > table.column(name).nunique() for name in names):
+        return [[None if cell is None else as_text(cell) for cell in column] for column in columns]
+    return [[value if value == value else None for value in table.column(name).tolist()] for name in names]
 
 
 def _cells(table: Table, name: str) -> list[Any]:

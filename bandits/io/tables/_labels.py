@@ -21,4 +21,4 @@ def labels_of(numbers: Any, cells: Any) -> Any:
     exact = SPELT_BY_NUMBER if numbers.dtype.kind == "f" else rf"{SPELT_BY_NUMBER}|-?[1-9][0-9]*"
     if texts.str.fullmatch(f"(?:{exact})").all():
         return numbers
-    return pd.Series(np.append(texts.to_numpy(object), None)[codes], numbers.index, name=numbers.name).infer_objects()
+    return pd.Series(np.array([*texts, None], object)[codes], numbers.index, name=numbers.name).infer_objects()

@@ -19,6 +19,8 @@ MISSING = {
     "#value!", "#ref!", "#div/0!", "#num!", "#name?", "#null!",
 }  # fmt: skip  # a list of words
 MONEY = r"(?:US\$|R\$|A\$|C\$|[$€£¥₹₽₩₺₴฿₫₪₱]|CHF|EUR|USD|GBP|JPY|CNY|INR|SEK|NOK|DKK|PLN|kr\.?|Rs\.?|zł|Kč|Ft)"
+SIGNS = {"USD": "$", "US$": "$", "EUR": "€", "GBP": "£", "JPY": "¥", "CNY": "¥", "INR": "₹", "PLN": "zł"}
+FACTORS = {"k", "m", "b", "mn", "bn", "tsd", "mio", "mrd", "thousand", "million", "billion"}
 NUMBER = re.compile(
     rf"""(?P<first>[-+(]?) \s* (?:{MONEY}\s*)? (?P<sign>[+-]?)
     (?P<digits>[.,]?\d (?:[\d., ']*\d)? [.,]?) (?P<exponent>[eE][+-]?\d+)?
@@ -58,7 +60,7 @@ def is_missing(cell: Any) -> bool:
 def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
     """Numbers by the cells that hold them, missing ones left out.
 
-    None if some cells hold others, or numbers have different units, or decimal marks.
+    None if some cells hold others, or numbers have different units, currencies or decimal marks.
     """
     numbers = {}
     for cell in cells:
@@ -68,7 +70,10 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
             return None
         numbers[cell] = number
     units, marks = {number.unit for number in numbers.values()}, {number.decimal for number in numbers.values()}
-    return numbers if len(units - {"", "%"}) <= 1 and len(marks - {None}) <= 1 else None
+    money = {SIGNS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(MONEY, cell)}
+    if "" in units and any(unit.lower() in FACTORS for unit in units):  # 980 beside 1.2 k
+        return None
+    return numbers if max(len(units - {"", "%"}), len(marks - {None}), len(money)) <= 1 else None
 
 
 def value_of(number: Number, decimal: str) -> float:

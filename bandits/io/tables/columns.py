@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from .cells import Number, is_missing, numbers_in, value_of
+from .cells import FACTORS, Number, is_missing, numbers_in, value_of
 
 __all__ = ["MOST_CHOICES", "cleaned", "is_lists", "is_number", "is_words", "with_plain_types"]
 
@@ -100,9 +100,9 @@ def cleaned(
             continue
         if unclear and decimal is None and (numbers.mark is None or separator == numbers.mark):
             remarks.append(f"read {unclear} as {value_of(numbers.read[unclear], mark):g}")
-        share = next((cell for cell, number in numbers.read.items() if number.unit == "%"), None)
-        if share is not None:
-            remarks.append(f"read {share} as {value_of(numbers.read[share], mark):g}")
+        scaled = next((cell for cell, number in numbers.read.items() if number.unit.lower() in {"%", *FACTORS}), None)
+        if scaled is not None:
+            remarks.append(f"read {scaled} as {value_of(numbers.read[scaled], mark):g}")
         if any(not cell[-1:].isdecimal() for cell in numbers.read):
             written[name] = frame[name]
         frame[name] = numbers.values(mark)

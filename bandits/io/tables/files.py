@@ -69,7 +69,7 @@ def reading(path: str) -> Iterator[None]:
     except MemoryError as error:
         raise BadParameter(f"cannot read {path}: {out_of_memory()}") from error
     except Exception as error:
-        raise BadParameter(f"cannot read {path}: {in_one_line(error)}") from error
+        raise BadParameter(f"cannot read {path}: {in_one_line(error).removeprefix('ValueError: ')}") from error
 
 
 def read_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:

@@ -26,6 +26,7 @@ import numpy as np
 
 from ._events import Arm, Event, frame_of_events
 from ._wabbit import features_in, is_wabbit, read_dsjson, read_wabbit
+from .size import LOG_TIMES, check_size
 
 __all__ = ["frame_of_feedback", "frame_of_log", "is_arrays"]
 
@@ -52,6 +53,7 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
         reader, costs = read_wabbit, True
     else:
         return None
+    check_size(LOG_TIMES * len(content))
     lines = [line.decode() for line in content.splitlines()]
     return frame_of_events(lambda: reader(lines), costs)
 

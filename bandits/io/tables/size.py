@@ -6,16 +6,19 @@ from ...numerics.memory import memory
 
 __all__ = ["MOST_TIMES", "check_size"]
 
-MOST_TIMES = 6  # memory that text takes while it is read, in sizes of the unpacked file
+# Measured by benchmarks/table_memory.py
+MOST_TIMES = 6  # memory that a usual table takes while it is read, in sizes of the unpacked file
+PER_CELL = 36  # bytes, which count where cells are short
+LOG_TIMES = 3  # a log of another program takes so many times as much as a table of its size
 
 
-def check_size(size: int) -> None:
-    """Refuse a file of so many bytes, unpacked, that would not fit.
+def check_size(size: int, cells: int = 0) -> None:
+    """Refuse a file of so many bytes, unpacked, and so many cells, that would not fit.
 
     Raises:
         ValueError: It says how much memory is needed, and how much there is.
     """
-    needed, available = MOST_TIMES * size, memory()
+    needed, available = max(MOST_TIMES * size, PER_CELL * cells), memory()
     if needed > available:
         raise ValueError(
             f"reading it needs about {needed / 1e9:.1f} GB of memory, but {available / 1e9:.1f} GB are available: use "

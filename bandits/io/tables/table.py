@@ -173,10 +173,10 @@ class Table:
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
-    def time_readings(self, name: str) -> list[Any]:
+    def time_readings(self, name: str, *, dated: bool = False) -> list[Any]:
         """Every reading of a column as `times`: two for 5/1/2026, which put the same rows on one day."""
         try:
-            return time_readings(self.column(name))
+            return time_readings(self.column(name), dated=dated)
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 

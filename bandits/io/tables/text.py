@@ -12,6 +12,7 @@ from typing import Any
 
 from ._encodings import in_utf8
 from .layout import MORE_CELLS, Head, head_of
+from .size import check_size
 
 __all__ = ["frame_of_text", "in_utf8", "rows_of_text"]
 
@@ -42,9 +43,9 @@ def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Cal
     hint = re.match(rb"sep=(.)\s*?\r?\n", content)  # a first line for Excel
     content = content[hint.end() :] if hint else content
     if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
-        frame, below, separator, texts = parse_text(content[notes.end() :], decimal)
+        frame, below, separator, again = parse_text(content[notes.end() :], decimal)
         remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
-        return frame, replace(below, remarks=(remark, *below.remarks)), separator, texts
+        return frame, replace(below, remarks=(remark, *below.remarks)), separator, again
     sample = content[:SAMPLE].decode(errors="ignore")
     lines = list(io.StringIO(sample, newline=""))
     lines = lines[: MOST_ROWS if len(content) <= SAMPLE else min(MOST_ROWS, max(1, len(lines) - 1))]
@@ -60,6 +61,7 @@ def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Cal
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
     if not re.compile(rb"\S").search(content, begin):
         return pd.DataFrame(columns=range(len(head.names))), head, separator, None
+    check_size(len(content), content.count(b"\n") * (width - 1))
     read = partial(_read_csv, content, begin, separator, quote, width)
     try:
         # With low_memory, parts of a column may differ: 1 here, "1" there.

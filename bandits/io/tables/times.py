@@ -40,18 +40,21 @@ def times_in(column: Any) -> Any:
     return readings[0] if readings else None
 
 
-def time_readings(column: Any) -> list[Any]:
+def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     """Every reading of a column as times, the one with the shortest span first; none if it holds others.
+
+    ``dated`` says that the column holds times whatever its name, as where the user said so.
 
     Raises:
         ValueError: Most cells are dates, but one is not.
     """
     import pandas as pd
 
+    dated = dated or bool(DATED.search(_words(column.name)))
     if column.dtype.kind == "M":
         return [column.dt.tz_localize(None)]
     if column.dtype.kind in "iuf":
-        times = _of_numbers(column) if column.notna().any() else None
+        times = _of_numbers(column, dated) if column.notna().any() else None
         return [] if times is None else [times]
     try:
         codes, cells = pd.factorize(column)
@@ -65,7 +68,7 @@ def time_readings(column: Any) -> list[Any]:
     blank = texts.str.fullmatch(r"\W*").to_numpy(bool)
     unread = (k for k in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[k]))
     if (k := next(unread, None)) is not None:
-        if not all(map(looks_like_date, sample)) and not DATED.search(_words(column.name)):
+        if not all(map(looks_like_date, sample)) and not dated:
             return []
         raise ValueError(
             f"column '{column.name}' holds '{texts[k]}' in row {np.argmax(codes == k) + 1}, which is no date like "
@@ -76,12 +79,11 @@ def time_readings(column: Any) -> list[Any]:
     return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())
 
 
-def _of_numbers(column: Any) -> Any:
+def _of_numbers(column: Any, dated: bool) -> Any:
     """Times from 20260501, and, below a name that says so, from Unix times and the serial numbers of spreadsheets."""
     import pandas as pd
 
     low, high = float(column.min()), float(column.max())
-    dated = DATED.search(_words(column.name))
     named = dated or NAMED.search(str(column.name))
     for form, more in {"%Y%m%d": 1, "%Y%m%d%H": 1e2, "%Y%m%d%H%M": 1e4, "%Y%m%d%H%M%S": 1e6}.items():
         if 1970e4 * more < low <= high < 2100e4 * more and (named or more == 1) and not (column % 1).any():

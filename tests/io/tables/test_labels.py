@@ -3,6 +3,8 @@
 import pandas as pd
 import pytest
 
+from bandits.applications.active_learning.guesses import read_guesses
+from bandits.environments.dueling._votes import ratings_of_votes
 from bandits.io.tables.files import read_table
 from bandits.io.tables.table import as_text
 
@@ -45,3 +47,18 @@ def test_long_ids_keep_their_last_digit_beside_an_empty_cell(tmp_path):
 def test_a_no_break_space_is_a_space():
     table = read_table(pd.DataFrame({"arm": ["Old\u00a0page", "Old page", "New"]}))
     assert (table.choices("arm", "arm")[0], table.remarks) == (["New", "Old page"], ())
+
+
+@pytest.mark.parametrize(
+    ("rows", "wrong"),
+    [("01,1,0\n02,1,1\n02,2,2\n", [0, 1, 0]), ("2.1,2.1,0\n2.10,2.1,1\n2.9,2.9,2\n", [0, 1, 0])],
+)
+def test_a_prediction_is_compared_with_its_label_as_the_columns_spell_classes(tmp_path, rows, wrong):
+    (tmp_path / "log").write_text("truth,guess,x\n" + rows)
+    assert read_guesses(read_table(tmp_path / "log"), "truth", "guess", None, None).wrong.tolist() == wrong
+
+
+def test_versions_are_different_options_of_a_vote(tmp_path):
+    (tmp_path / "votes").write_text("model_a,model_b,winner\n2.1,2.10,2.10\n2.10,2.1,2.10\n")
+    (older, newer), _ = ratings_of_votes(str(tmp_path / "votes"), None)
+    assert newer > older

@@ -4,6 +4,7 @@ import gzip
 import io
 import zipfile
 from pathlib import Path
+from unittest.mock import Mock
 
 import pandas as pd
 import pytest
@@ -47,3 +48,20 @@ def test_a_file_of_numbers_that_does_not_fit_is_refused_before_it_is_read(tmp_pa
 
 def test_the_memory_is_that_of_the_machine_at_most():
     assert 1e8 < size.memory() < 1e14
+
+
+def test_short_cells_count_by_their_number(tmp_path, monkeypatch):
+    (tmp_path / "visits").write_bytes(TEXT)
+    monkeypatch.setattr(size, "memory", lambda: 10 * len(TEXT))
+    with pytest.raises(ValueError, match="GB of memory"):
+        read_table(tmp_path / "visits")
+
+
+@pytest.mark.parametrize(
+    "error", [MemoryError(), pd.errors.ParserError("Error tokenizing data. C error: out of memory")]
+)
+def test_running_out_of_memory_says_so(tmp_path, monkeypatch, error):
+    (tmp_path / "visits").write_bytes(TEXT[:99])
+    monkeypatch.setattr(pd, "read_csv", Mock(side_effect=error))
+    with pytest.raises(ValueError, match="ran out of memory"):
+        read_table(tmp_path / "visits")

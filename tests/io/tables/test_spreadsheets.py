@@ -79,3 +79,9 @@ def test_decimals_of_a_database_are_numbers(tmp_path):
     table = read_table(str(path)).frame
     assert table["arm"].tolist() == ["A", "B"]
     np.testing.assert_array_equal(table["price"].to_numpy(), [7.867, math.nan])
+
+
+@pytest.mark.parametrize("cells", [["$5", "€5"], ["980", "1.2 k"]])
+def test_numbers_of_different_scales_are_refused(cells):
+    with pytest.raises(ValueError, match="several units"):
+        read_table(pd.DataFrame({"x": cells})).numbers("x")

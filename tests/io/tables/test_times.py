@@ -96,6 +96,7 @@ def test_numbers_are_dates_by_their_digits_or_their_name():
     assert times([20260501, 20260541], "x") is None
     assert times([46143, 46144], "Day").tolist() == list(pd.date_range("2026-05-01", periods=2))
     assert times([46143, 46144], "visitors_per_day") is None
+    assert Table("", pd.DataFrame({"x": [46143]})).time_readings("x", dated=True)[0][0] == pd.Timestamp("2026-05-01")
 
 
 @pytest.mark.parametrize("words", [["1.2.10", "1.2.11", "1.3.0"], ["18-24", "25-34"], ["May", "June"], ["A 1", "B 2"]])
