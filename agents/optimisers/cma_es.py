@@ -10,6 +10,8 @@ References:
 
 from __future__ import annotations
 
+from typing import ClassVar
+
 import numpy as np
 
 from bandits.numerics.streams import Streams
@@ -74,6 +76,8 @@ class CMA(OptimiserAgent):
         exact: Tell the package its own samples. False scales the points back, as version 0.2.0 did: the rounding
             errors of that make the search depend on the units of the box, and slow near its bounds.
     """
+
+    former_defaults: ClassVar = {"exact": False}
 
     def __init__(self, problem: Problem, streams: Streams, *, width: float = 0.3, exact: bool = True) -> None:
         check_positive("width", width)

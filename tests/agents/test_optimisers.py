@@ -17,6 +17,7 @@ from bandits.agents.optimisers.cma_es import CMA
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 OPTIMISERS = [entry for entry in entries("agent") if issubclass(entry.target, OptimiserAgent)]
@@ -149,6 +150,12 @@ def test_cma_does_not_depend_on_the_units_of_the_box():
     expected = points_of(CMA.make(unit, 0, 0.3), unit, 200)
     np.testing.assert_allclose(points_of(CMA.make(other, 0, 0.3), other, 200), expected, atol=1e-12)
     assert abs(points_of(CMA.make(other, 0, 0.3, exact=False), other, 200) - expected).max() > 0.01
+
+
+def test_cma_of_a_run_of_version_0_2_0_plays_as_then_and_is_another_cell():
+    stored = Spec.from_json("agent", {"name": "cma", "parameters": {}, "defaults": {"width": 0.3}})
+    assert (stored.parameters["exact"], stored.identity) == (False, ["cma", {"width": 0.3}])
+    assert agent("cma").declared != stored.declared
 
 
 @pytest.mark.parametrize("width", [0.3, 0.9])
