@@ -68,6 +68,7 @@ AGENTS = [
     agent("lp_thompson"),
     agent("ossb"),
     agent("wgs"),
+    agent("atsidakou"),
     agent("pooled_ucb"),
     agent("pooled_thompson"),
     agent("ucb_n"),
