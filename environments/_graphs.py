@@ -25,12 +25,12 @@ class Nodes(NamedTuple):
     Attributes:
         graph: The parameter that holds the graph, such as "network".
         word: What a node is, such as "learner". The parameter for their number is ``n_{word}s``.
-        count: Their number, if other parameters give it.
+        n: Their number, if other parameters give it.
     """
 
     graph: str
     word: str
-    count: int | None
+    n: int | None
 
 
 class Edges(NamedTuple):
@@ -59,7 +59,7 @@ def read_graph(source: Any, nodes: Nodes) -> Edges:
         ValueError: It is no graph on these nodes, or can be read in two ways.
     """
     if not is_graph_object(source):
-        return edges_of(read_matrix(source, nodes.graph, nodes.count), nodes)
+        return edges_of(read_matrix(source, nodes.graph, nodes.n), nodes)
     n = len(source.nodes)
     if set(source.nodes) != set(range(n)):
         raise ValueError(
@@ -84,7 +84,7 @@ def edges_of(table: Matrix, nodes: Nodes) -> Edges:
         return _of_list([[row[c] for c in columns] for row in rows], nodes)
     square = bool(rows) and all(len(row) == len(rows) for row in rows)
     listed = all(len(row) in (2, 3) and all(map(_is_node, row[:2])) for row in rows)
-    if square and (not listed or (nodes.count in (None, len(rows)) and _is_matrix(rows, nodes))):
+    if square and (not listed or (nodes.n in (None, len(rows)) and _is_matrix(rows, nodes))):
         return _of_matrix(rows, nodes)
     if not listed:
         raise ValueError(
@@ -105,7 +105,7 @@ def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
     if len(rows) == 2 and binary:
         if [list(row) for row in rows] == [[0, 1], [1, 0]]:  # the same graph in both readings
             return False
-    elif not _is_simple(rows) or any((end or 0) >= (nodes.count or math.inf) for row in rows for end in row[:2]):
+    elif not _is_simple(rows) or any((end or 0) >= (nodes.n or math.inf) for row in rows for end in row[:2]):
         return True
     elif len(loops) == 2:
         return False
@@ -132,23 +132,23 @@ def _of_list(rows: Rows, nodes: Nodes) -> Edges:
     edges = []
     for i, j, *weight in rows:
         for end in (i, j):
-            if end is None or not _is_node(end) or not 0 <= end < (nodes.count or math.inf):
-                expected = "a number from 0" if nodes.count is None else f"0..{nodes.count - 1}"
+            if end is None or not _is_node(end) or not 0 <= end < (nodes.n or math.inf):
+                expected = "a number from 0" if nodes.n is None else f"0..{nodes.n - 1}"
                 raise ValueError(f"{nodes.graph} contains {nodes.word} {_shown([end])[1:-1]}, expected {expected}")
         edges.append((int(i or 0), int(j or 0), 1.0 if not weight or weight[0] is None else weight[0]))
     named = {end for edge in edges for end in edge[:2]}
-    if nodes.count is None and (not named or len(named) <= max(named)):
+    if nodes.n is None and (not named or len(named) <= max(named)):
         missing = next(k for k in range(len(named) + 1) if k not in named)
         raise ValueError(
             f"no edge of the {nodes.graph} has {nodes.word} {missing}. Number the {nodes.word}s from 0, or pass "
             f"n_{nodes.word}s if some have no edge."
         )
-    return _checked(Edges(nodes.count or len(named), edges, None), nodes)
+    return _checked(Edges(nodes.n or len(named), edges, None), nodes)
 
 
 def _checked(graph: Edges, nodes: Nodes) -> Edges:
-    if nodes.count not in (None, graph.n):
-        raise ValueError(f"the {nodes.graph} has {graph.n} nodes, but there are {nodes.count} {nodes.word}s")
+    if nodes.n not in (None, graph.n):
+        raise ValueError(f"the {nodes.graph} has {graph.n} nodes, but there are {nodes.n} {nodes.word}s")
     for i, j, weight in graph.edges:
         if not isinstance(weight, int | float | np.number | np.bool_) or not 0 <= weight < math.inf:
             raise ValueError(

@@ -77,9 +77,9 @@ def _read(network: Any, learners: Nodes) -> list[list[float]]:
     """The gossip matrix of a network in any form; one that is given as such is checked later, by `_stochastic`."""
     if is_graph_object(network):
         return _of_graph(read_graph(network, learners))
-    table = read_matrix(network, "network", learners.count)
+    table = read_matrix(network, "network", learners.n)
     rows = [[entry or 0.0 for entry in row] for row in table.rows]
-    return rows if _holds_probabilities(rows, learners.count) else _of_graph(edges_of(table, learners))
+    return rows if _holds_probabilities(rows, learners.n) else _of_graph(edges_of(table, learners))
 
 
 def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
@@ -98,7 +98,7 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     if width in (2, 3) and (whole & (matrix >= 0))[:, :2].all():
         return False
     if height != width:
-        return width == 1
+        return bool(width == 1)
     weights = not matrix.diagonal().any() and (whole.all() or (matrix == matrix.T).all())
     return not (weights or np.isin(matrix, (0, 1)).all())
 
@@ -141,10 +141,10 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
     matrix = np.array(rows, dtype=np.float64)
     for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
-    for i in np.flatnonzero(~_sum_to_one(matrix)):
+    for asker in np.flatnonzero(~_sum_to_one(matrix)):
         raise ValueError(
-            f"row {i} of network sums to {matrix[i].sum():.10g}, expected 1 (or all zeros if it never asks). If the "
-            "entries are weights, divide each row by its sum."
+            f"row {asker} of network sums to {matrix[asker].sum():.10g}, expected 1 (or all zeros if it never asks). "
+            "If the entries are weights, divide each row by its sum."
         )
     return _in_proportion(matrix)
 

@@ -36,10 +36,10 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
         return plain  # the check of types refuses it
     arms = Nodes("graph", "arm", None if n_arms is None else int(float(n_arms)))
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        plain["sigma"] = _square(sigma, arms.count)
+        plain["sigma"] = _square(sigma, arms.n)
     if graph is None or (isinstance(graph, str | int | float) and not names_file(graph)):
         return plain
-    if parameters.get("weights") is None and _are_cliques(graph, bool(parameters.get("directed")), arms.count):
+    if parameters.get("weights") is None and _are_cliques(graph, bool(parameters.get("directed")), arms.n):
         return plain
     read = read_graph(graph, arms)
     if n_arms is None:
