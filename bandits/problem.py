@@ -133,7 +133,8 @@ class Rewards:
         reward_range: Interval that contains every reward; None if rewards are unbounded.
         observation_sd: Noise matrix of side observations (the weighted feedback graph), shape (K, K). Playing the arm
             of the row reveals the arm of the column with Gaussian noise of this standard deviation; infinity means that
-            it is not observed. None if only rewards are observed.
+            it is not observed. Bernoulli observations have 1/2, with which they are sub-Gaussian. None if only rewards
+            are observed.
         budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
             most 1 of each, as `Feedback.costs` reports, and the last arm skips the round. None if playing costs
             nothing.
