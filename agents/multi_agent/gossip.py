@@ -9,7 +9,9 @@ Learner i runs its own copy of ``learner``, for which all arms outside its activ
 
 The first phase ends in round ``first_phase``. If one ends in round t, the next ends in round ``ceil(growth t)``, so a
 learner gets about ``log(T / first_phase) / log(growth)`` messages of one arm each. The saving comes from the arms that
-a learner never tries: only those that are some learner's favourite spread.
+a learner never tries: only those that are some learner's favourite spread. Frequent requests also spread more
+bad arms; with rare ones, a best arm is slow to reach the few learners that want it. The defaults were the best
+compromise of five schedules on two instances of `collaborative`, with 24 learners on 4 bandits and 48 on 12.
 
 Provenance: this project's construction, without a proof. Sticky sets and recommendations are those of GosInE [1].
 Unlike there, phases grow geometrically, plays are counted over the whole run, and no arm leaves an active set.
@@ -77,8 +79,8 @@ class GossipWrapper:
         streams: Streams,
         *,
         learner: Spec | str = "imed",
-        first_phase: int = 30,
-        growth: float = 1.05,
+        first_phase: int = 60,
+        growth: float = 1.03,
         sticky: Sticky = "oracle",
         sticky_size: int | None = None,
         gamma: float = 0.05,
