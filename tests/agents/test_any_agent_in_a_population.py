@@ -264,3 +264,19 @@ def test_a_learner_that_plays_a_wrong_arm_is_stopped(wrapper, arm, message):
 
     with pytest.raises(PlayError, match=message):
         played(agent(wrapper, learner="stubborn"))
+
+
+def test_a_user_s_learner_inside_a_wrapper_is_checked_like_any_user_s_agent():
+    @register_agent("unseeded")
+    class Unseeded:
+        def __init__(self, problem, streams):
+            self.size = streams.size
+
+        def act(self, t, context=None):
+            return np.random.default_rng().integers(8, size=self.size)
+
+        def update(self, t, action, feedback):
+            pass
+
+    with pytest.raises(PlayError, match="played twice, the agent chooses differently"):
+        simulate(TEAM, agent("centralised", learner="unseeded"), horizon=5)
