@@ -7,18 +7,26 @@ With ``decay`` the probability is the one of Auer, Cesa-Bianchi and Fischer (200
 whose regret is O(log T) if d is at most the smallest gap and c > 5 ([1], Theorem 3; rewards in [0, 1]). With a
 fixed epsilon the regret is linear: ``epsilon * mean gap * T`` at least. Exploring is uniform over all arms.
 
-Differences from [1]: when it does not explore, an arm that was never played counts as the best one.
+An arm's estimate Q is the mean of its rewards. With ``step_size`` it is their recency-weighted mean ([2], Section 2.5):
+
+    Q += step_size (reward - Q)
+
+Differences from the sources: when it does not explore, an arm that was never played counts as the best one, and its
+first reward is its estimate. With ``initial``, estimates start at that value instead, as in [2].
 
 References:
     [1] Auer, Cesa-Bianchi and Fischer, "Finite-time Analysis of the Multiarmed Bandit Problem", Machine Learning 47
         (2002), Figure 3 and Theorem 3.
+    [2] Sutton and Barto, "Reinforcement Learning", 2nd edition, MIT Press (2018), Sections 2.2 to 2.6.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from bandits.numerics.kernels import kernel
+import numpy as np
+
+from bandits.numerics.kernels import kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -36,6 +44,19 @@ def explore(uniform: FloatArray, epsilon: float, random_arm: IntArray, action: I
         action[b] = random_arm[b] if uniform[b] < epsilon else action[b]
 
 
+@kernel
+def track(
+    estimate: FloatArray, pulls: FloatArray, step_size: float, has_initial: bool,
+    action: IntArray, reward: FloatArray, lanes: IntArray | None,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Move the estimate of the arm that was played towards its reward; all the way, if it has no value yet."""
+    for i in range(action.size):
+        a, b = unsigned(action[i]), lane_of(i, lanes)
+        step = step_size if has_initial or pulls[a, b] > 0.0 else 1.0
+        estimate[a, b] += step * (reward[i] - estimate[a, b])
+        pulls[a, b] += 1.0
+
+
 @register_agent("epsilon_greedy", source="Auer et al. (2002), Fig. 3")
 class EpsilonGreedy(IndexPolicy):
     """Epsilon-greedy: the best empirical arm, with uniform exploration at a fixed or decaying rate.
@@ -46,9 +67,13 @@ class EpsilonGreedy(IndexPolicy):
         c: Constant of the decay; [1] asks for more than 5.
         d: Lower bound on the smallest gap, 0 < d < 1; needed with ``decay``.
         tie: Among equal means play the "first" arm, or a "random" one.
+        initial: Estimate of an arm that was never played: 0 in [2], or larger for optimistic initial values. By
+            default, each arm is tried first.
+        step_size: Constant step of the estimates, in (0, 1]. By default, they are sample averages.
     """
 
     leaves_out_arms = False  # it explores them all
+    later_parameters = ("initial", "step_size")
 
     def __init__(
         self,
@@ -60,13 +85,22 @@ class EpsilonGreedy(IndexPolicy):
         c: float = 5.0,
         d: float | None = None,
         tie: Tie = "first",
+        initial: float | None = None,
+        step_size: float | None = None,
     ) -> None:
         check_within("epsilon", epsilon, "[0, 1]")
         check_positive("c", c, "the regret bound needs more than 5")
         if decay and d is None:
             raise ValueError("decay=True needs d, got None: give a lower bound on the smallest gap, such as d=0.1")
         check_positive("d", d, "it is a lower bound on the smallest gap")
+        if step_size is not None:
+            check_within("step_size", step_size, "(0, 1]")
+        if initial is not None and not np.isfinite(initial):
+            raise ValueError(f"initial must be finite, got {initial}: leave it out to try each arm first")
         super().__init__(problem, streams, tie)
+        self._step_size, self._has_initial = step_size, initial is not None
+        if initial is not None:
+            self.mean[:], self._unplayed = initial, 0
         self._fixed = epsilon
         self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None
         self._stream = streams.agent
@@ -82,3 +116,17 @@ class EpsilonGreedy(IndexPolicy):
         action = super().act(t)
         explore(self._stream.uniform(t), self.epsilon(t), self._stream.integers(t, self.mean.shape[0]), action)
         return action
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        if self._step_size is None:
+            super().learn_each(t, action, reward, lanes)
+        else:
+            track(self.mean, self.pulls, self._step_size, self._has_initial, action, reward, lanes)
+
+    def propensities(self, t: int) -> FloatArray:
+        """The probabilities (K, B) with which `act` has just chosen."""
+        greedy = self._index == self._index.max(axis=0)
+        if self._tie is None:
+            greedy &= greedy.cumsum(axis=0) == 1
+        p: FloatArray = self.epsilon(t) / len(greedy) + (1.0 - self.epsilon(t)) * greedy / greedy.sum(axis=0)
+        return p

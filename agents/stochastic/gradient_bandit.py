@@ -5,8 +5,8 @@ Plays arm k with probability ``p[k] = exp(H[k]) / sum_j exp(H[j])``, and after a
     H[a] += rate (r - baseline) (1 - p[a])
     H[k] -= rate (r - baseline) p[k]            for the other arms
 
-where the baseline is the mean of the earlier rewards. This is stochastic gradient ascent on the expected reward. It can
-stay at a wrong arm for a very long time.
+where the baseline is the mean of the earlier rewards, or 0 with ``baseline=False``. This is stochastic gradient ascent
+on the expected reward. It can stay at a wrong arm for a very long time.
 
 References:
     Sutton and Barto, "Reinforcement Learning", 2nd edition, MIT Press (2018), Section 2.8.
@@ -29,12 +29,13 @@ __all__ = ["GradientBandit"]
 
 @kernel
 def climb(
-    cost: FloatArray, p: FloatArray, rate: float, baseline: FloatArray, n_rewards: FloatArray,
+    cost: FloatArray, p: FloatArray, rate: float, centred: bool, baseline: FloatArray, n_rewards: FloatArray,
     action: IntArray, reward: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Change minus the preferences (K, B), then the mean reward and the number of rewards (B,)."""
     for b in range(action.size):
-        step = rate * (reward[b] - baseline[b]) if n_rewards[b] > 0.0 else 0.0
+        advantage = reward[b] - baseline[b] if n_rewards[b] > 0.0 else 0.0
+        step = rate * (advantage if centred else reward[b])
         for k in range(cost.shape[0]):
             cost[k, b] += step * p[k, b]
         cost[action[b], b] -= step
@@ -48,14 +49,16 @@ class GradientBandit(DrawnArm):
 
     Args:
         rate: Step size per unit of reward: if all rewards are ten times as large, take a tenth.
+        baseline: Subtract the mean of the earlier rewards, which makes the agent indifferent to a shift of all rewards.
     """
 
     learns_own_choices = False
+    later_parameters = ("baseline",)
 
-    def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1, baseline: bool = True) -> None:
         check_positive("rate", rate)
         super().__init__(problem, streams)
-        self.rate = rate
+        self.rate, self._centred = rate, baseline
         self.cost = np.zeros((problem.n_arms, streams.size))  # minus the preferences
         self.baseline, self.count = np.zeros(streams.size), np.zeros(streams.size)
 
@@ -63,4 +66,4 @@ class GradientBandit(DrawnArm):
         exponential_weights(self.cost, 1.0, 0.0, self.p)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        climb(self.cost, self.p, self.rate, self.baseline, self.count, action, feedback.reward)
+        climb(self.cost, self.p, self.rate, self._centred, self.baseline, self.count, action, feedback.reward)

@@ -1,0 +1,65 @@
+"""Non-stationary Gaussian bandits: the mean of each arm does a random walk (Sutton and Barto, Exercise 2.5).
+
+Before each round, every mean takes an independent normal step, without bounds. Regret is measured against the best arm
+of each round.
+
+References:
+    Sutton and Barto, "Reinforcement Learning", 2nd edition, MIT Press (2018), Section 2.5.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from bandits.numerics.streams import Streams
+from bandits.protocol import Problem
+from bandits.registry import register_environment
+
+from ._arms import Arms, instance
+from .gaussian import PRIORS, noise_levels
+
+__all__ = ["DriftingGaussian"]
+
+
+@register_environment("drifting_gaussian", source="Sutton and Barto (2018), Exercise 2.5")
+class DriftingGaussian(Arms):
+    """Non-stationary (restless) Gaussian bandit whose means follow random walks.
+
+    Args:
+        n_arms: Number of arms K; 10 unless ``means`` says otherwise.
+        volatility: Standard deviation of a mean's change from one round to the next.
+        sd: Standard deviation of the noise, one number or one per arm.
+        means: The means at the start; by default all are 0.
+        prior: Draw the means at the start instead, as in ``gaussian``.
+    """
+
+    examples = ({"n_arms": 3},)
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        n_arms: int | None = None,
+        volatility: float = 0.01,
+        sd: float | Sequence[float] = 1.0,
+        means: Sequence[float] | None = None,
+        prior: str | None = None,
+    ) -> None:
+        if not 0.0 <= volatility < np.inf:
+            raise ValueError(f"volatility must be finite and at least 0, got {volatility:g}: it is a mean's change")
+        if means is None:
+            n_arms, prior = 10 if n_arms is None else n_arms, prior or "normal:0,0"
+        start = instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
+        levels = noise_levels(sd, len(start))
+        self._stream, self._volatility = streams.instance, volatility
+        super().__init__(streams, start + np.zeros(streams.size), levels)
+        self.problem = Problem(n_arms=len(start), noise_sd=levels.copy())
+
+    def observe(self, t: int) -> None:
+        """Let the means drift. There is no context."""
+        self.set_means(self.means + self._volatility * self._stream.normals(t, self.problem.n_arms))
+
+    def bound(self) -> None:
+        """None is known."""
