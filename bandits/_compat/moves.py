@@ -49,6 +49,8 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     "cli.neural_bench": "cli.benchmark.neural",
     "numerics.number_files": "io.tables.number_files",
     "runs.tuning": "applications.tuning.trials",
+    "applications.ab_testing.days": "_compat.days",
+    **_from("applications.ab_testing", "applications._design", "columns layouts rows"),
     **_from("analysis.plots", "analysis.plots.trials", "gains pictures quality"),
     **_from("analysis.results", "analysis.results.trials", "claims", arms="variants"),
     **_from("analysis.results", "analysis.results.trials", trial_records="records", trial_summaries="summaries"),

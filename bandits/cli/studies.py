@@ -31,6 +31,7 @@ Decimal = Annotated[
     Literal[",", "."] | None,
     Option(help="Decimal mark of the table: , or . Needed only if a number such as 1,250 may mean two things."),
 ]
+Goal = Annotated[Literal["min", "max"] | None, Option(help="Whether less or more of the outcome is better.")]
 Features = Annotated[
     str | None,
     Option(metavar="COLUMN,...", help="Numbers that describe a row. Default: all other columns of numbers."),
@@ -102,7 +103,8 @@ def abtest(
         str | None,
         Option(
             metavar="ROLE=COLUMN,...",
-            help="Columns with unusual names: variant, visitors, conversions, rate, revenue, squares, date, user.",
+            help="Columns with unusual names: variant, visitors, conversions, rate, revenue, mean, sd, squares, "
+            "date, user, unit, stratum.",
         ),
     ] = None,
     split: Annotated[
@@ -131,6 +133,16 @@ def abtest(
     replications: Annotated[int, Option(min=2, help="Number of simulated tests.")] = 2000,
     seed: Seed = 0,
     as_json: AsJson = False,
+    more: Annotated[
+        list[str] | None, Argument(metavar="[FILE]...", parser=path, help="If each variant has a file: the others.")
+    ] = None,
+    goal: Goal = None,
+    missing: Annotated[
+        Literal["zero", "drop"] | None, Option(help="Whether an empty outcome counts as 0, or its row is left out.")
+    ] = None,
+    cumulative: Annotated[
+        bool | None, Option("--cumulative/--no-cumulative", help="Whether each row holds the totals up to its day.")
+    ] = None,
 ) -> None:
     """Analyse the results of an A/B test, or plan one.
 
@@ -146,7 +158,17 @@ def abtest(
             raise BadParameter(
                 f"{data} holds results: --rates, --daily-visitors, --delay-days and --weekend plan a test without them"
             )
-        verdict = judge(data, _roles(columns), split=split, days=days, alpha=alpha, decimal=decimal)
+        verdict = judge(
+            [data, *more] if more else data,
+            _roles(columns),
+            split=split,
+            days=days,
+            alpha=alpha,
+            decimal=decimal,
+            goal=goal,
+            missing=missing,
+            cumulative=cumulative,
+        )
         _print(verdict.as_dict(), verdict.parts(), as_json)
         return
     if rates is None or daily_visitors is None or days is None:
@@ -215,6 +237,10 @@ def clicks(
     visitors: Annotated[int | None, Option(min=2, help="How many a policy serves; default: up to 1000.")] = None,
     replications: Annotated[int, Option(min=2, help="How often to replay the log.")] = 20,
     decimal: Decimal = None,
+    goal: Goal = None,
+    columns: Annotated[
+        str | None, Option(metavar="ROLE=COLUMN,...", help="Where values leave a doubt: unit, date, stratum.")
+    ] = None,
     *,
     playing: Playing,
 ) -> None:
@@ -222,6 +248,7 @@ def clicks(
 
     Example: bandits clicks clicks.csv --action article --reward click --propensity p
     """
+    from ..applications._design.questions import Reading
     from ..applications.offline_evaluation.study import ClickStudy
 
     study = ClickStudy(
@@ -232,9 +259,11 @@ def clicks(
         visitors=visitors,
         replications=replications,
         seed=playing.seed,
+        reading=Reading(_roles(columns), goal),
     )
     if not playing.as_json:  # how the arms did needs no policy, so nobody waits for it
-        print_parts(study.result(None).arm_parts())
+        design = [study.about["design"]["words"]] if "design" in study.about else []
+        print_parts([*design, *study.result(None).arm_parts()])
     run, log = (None, None) if study.experiment is None else playing.play(study.experiment)
     result = study.result(log)
     parts = [*result.policy_parts(), *([f"run     {run}"] if run else [])]

@@ -31,7 +31,7 @@ def described(
     """
     columns: dict[str, list[FloatArray]] = {}
     left_out: list[str] = []
-    for name in rest if asked is None else asked:
+    for name in rest if asked is None else map(log.find, asked):
         column = log.column(name)
         reason = _unfit(log, name, column, reward) if asked is None else None
         if reason is not None:

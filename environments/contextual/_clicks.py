@@ -22,7 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
 from ._click_features import described, standard_columns
-from ._click_propensities import EQUAL, FLOOR, check_propensities, propensities
+from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, propensities
 from ._click_rules import best_rule
 from ._click_values import arm_values, periods
 from ._data import OUTCOME, PROPENSITY, SHOWN, snake_case
@@ -55,6 +55,7 @@ class ClickLog:
         columns: Names of the columns with the arms and the rewards.
         rule: The best targeting rule: see `best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
+        propensity_column: Name of the column with the propensities; None if they are from none.
     """
 
     name: str
@@ -69,6 +70,7 @@ class ClickLog:
     columns: tuple[str, str] = ("action", "reward")
     rule: dict[str, Any] | None = None
     period: IntArray | None = None
+    propensity_column: str | None = None
 
     @cached_property
     def chance(self) -> float:
@@ -124,6 +126,7 @@ class ClickLog:
             "rounds": int(self.rounds),
             "action": self.columns[0],
             "reward": self.columns[1],
+            "propensity": self.propensity_column,
             "note": self.note,
             "rule": self.rule,
         }
@@ -184,6 +187,7 @@ def click_log(
         columns=(action, reward),
         rule=best_rule(log, columns, shown, rewards, likely, names, period),
         period=period,
+        propensity_column=None if propensity in {EQUAL, SHARES} - {*log.frame.columns} else propensity,
     )
 
 

@@ -97,7 +97,9 @@ def test_results_get_a_verdict_in_words_and_numbers(bandits, tmp_path):
     ask = ("abtest", tmp_path / "results.csv", "--split", "90:10", "--days", 14)
     reply = bandits(*ask)
     assert reply.code == 0, reply.err
-    assert re.match(r"B won: 9.5 % .* B, 5.0 % .* A .*p < 0.0001", reply.out)
+    design, verdict = reply.out.splitlines()[:2]
+    assert design == "Design: variant 'page'; outcome 'bought', more is better; unit each of 'visitors'; no period."
+    assert re.match(r"B won: 9.5 % .* B, 5.0 % .* A .*p < 0.0001", verdict)
     assert "10,000 visitors in 14 days" in reply.out
     assert re.search(r"variant from 'page'.*conversions from 'bought'", reply.out)
     result = bandits(*ask, "--json").json
@@ -119,6 +121,14 @@ def test_wrong_options_beside_results_are_one_line(bandits, tmp_path, options, c
     reply = bandits("abtest", tmp_path / "results.csv", *options)
     assert (reply.code, reply.err.count("\n")) == (2, 1)
     assert complaint in reply.err
+
+
+def test_each_variant_may_have_a_file_and_less_may_be_better(bandits, tmp_path):
+    for name, lost in (("old", 95), ("new", 50)):
+        (tmp_path / f"{name}.csv").write_text(f"users,churned\n1000,{lost}\n")
+    ask = ("abtest", tmp_path / "old.csv", tmp_path / "new.csv", "--columns", "conversions=churned")
+    assert "Add --goal min or --goal max" in bandits(*ask).err
+    assert "new won: the rate of churned is 5.0 % with new, 9.5 % with old" in bandits(*ask, "--goal", "min").out
 
 
 def test_without_results_a_plan_is_needed(bandits):

@@ -23,7 +23,7 @@ def test_a_log_is_answered_with_a_table_and_words_and_its_run_has_a_report(bandi
     run = tmp_path / "run"
     reply = bandits("clicks", tmp_path / "clicks.csv", *columns, "--propensity", "equal", *SMALL, "--out", run)
     assert reply.code == 0, reply.err
-    assert re.match("Show a .* 100 per 1,000 .* 50", reply.out)
+    assert re.match("Design: variant 'article'; outcome 'click', .*\nShow a .* 100 per 1,000 .* 50", reply.out)
     assert "400 visitors, 2 arms, 20 clicks" in reply.out
     assert "what was shown" in reply.out
     assert "Known of visitors: nothing." in reply.out

@@ -13,18 +13,24 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, Literal
 
 import numpy as np
 
 from ...analysis.statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ...errors import BadParameter
-from ...io.tables.files import read_table
-from .outcomes import Outcomes, read_outcomes
+from .._design.design import find_design
+from .._design.estimates import Pair, error_of
+from .._design.questions import Reading
+from .._design.sources import read_results
+from .outcomes import Outcomes, outcomes_of
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
 
 __all__ = ["abtest", "judge"]
+
+LEAST_SHARE = 0.1  # of the visitors of the next smallest variant
 
 
 def abtest(
@@ -35,6 +41,9 @@ def abtest(
     days: int | None = None,
     alpha: float = 0.05,
     decimal: str | None = None,
+    goal: Literal["min", "max"] | None = None,
+    missing: Literal["zero", "drop"] | None = None,
+    cumulative: bool | None = None,
 ) -> Verdict:
     """Analyse an A/B test: whether one variant is significantly better than all others.
 
@@ -42,13 +51,20 @@ def abtest(
     Welch's t test. With more than two variants, Tukey's correction covers all pairs. A chi-squared test checks for
     sample ratio mismatch: numbers of visitors that do not fit the planned split.
 
+    The design is found first, from all columns. Errors are cluster-robust where a unit has several rows, tests are
+    paired where variants met the same items, and variants are compared within periods if the split changed.
+
     Args:
-        data: A file or a data frame, with a row for each variant, for each day and variant, or for each visitor.
+        data: A file or a data frame, with a row for each variant, for each day and variant, or for each visitor. Or
+            one for each variant: a list of files, a dict by name, or the sheets of a workbook.
         columns: Names of columns that are not recognised, such as ``{"variant": "page", "conversions": "bought"}``.
         split: Planned shares of the visitors, in the order of the table, such as "90:10"; equal by default.
         days: How long the test has run, if the table has no dates.
         alpha: Significance level: the accepted probability that a winner is named though variants are equal.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+        goal: Whether less or more of the outcome is better. None takes more, and asks where the name suggests less.
+        missing: Whether an empty outcome counts as 0, or its row is left out. None asks where that decides.
+        cumulative: Whether rows are running totals. None asks where they look so.
 
     Returns:
         A `Verdict`. Its ``winner`` is None unless one variant is significantly better than all others, and
@@ -65,8 +81,22 @@ def abtest(
         >>> verdict.winner, verdict.split_as_planned
         ('B', True)
     """
-    outcomes = read_outcomes(read_table(data, decimal=decimal), columns or {})
-    return judge(outcomes, split=split, days=days, alpha=alpha)
+    reading = Reading(columns or {}, goal, missing, cumulative)
+    table = read_results(data, decimal, reading.columns.get("variant"))
+    design = find_design(table, reading)
+    verdict = judge(outcomes_of(design), split=split, days=days, alpha=alpha)
+    for doubt in design.rows.doubts:
+        other = judge(outcomes_of(find_design(table, doubt.other)), alpha=alpha)
+        if other.winner != verdict.winner:
+            raise design.rows.decisive(doubt, verdict.winner or "no variant", other.winner or "no variant")
+    least, *others = sorted(verdict.variants, key=lambda variant: variant.visitors)
+    is_stray = len(others) > 1 and least.visitors < LEAST_SHARE * others[0].visitors
+    if is_stray and least.name == verdict.winner and split is None and verdict.doubt is None:
+        raise BadParameter(
+            f"{table.name}: {least.name} has only {least.visitors:,} visitors, and may be no variant. Remove its rows, "
+            "or give the planned shares with --split (in Python split=)"
+        )
+    return verdict
 
 
 def judge(
@@ -76,7 +106,8 @@ def judge(
     groups, n_variants = outcomes.groups, len(outcomes.groups)
     check_alpha(alpha)
     visitors = [group.n for group in groups]
-    usual = [1] * n_variants if outcomes.doubt is None else visitors  # where the split changed, it has no one plan
+    assigned = list(outcomes.assigned or visitors)
+    usual = [1] * n_variants if outcomes.doubt is None else assigned  # else it has no one plan
     planned = np.asarray(usual if split is None else _shares(split), dtype=np.float64)
     if len(planned) != n_variants or not (planned > 0).all() or not np.isfinite(planned).all():
         raise BadParameter(
@@ -86,12 +117,16 @@ def judge(
     if days is not None and days < 1:
         raise BadParameter(f"days must be at least 1, got {days}")
     days, level = days or outcomes.days, 1 - alpha
-    first = max(range(n_variants), key=lambda k: groups[k].mean)
-    leads = [difference(group, groups[first], level, n_variants) for group in groups]
-    chance, risk = best_of(groups)
+    sign = -1 if outcomes.goal == "min" else 1
+    first, second, *_ = ranked = sorted(range(n_variants), key=lambda k: -sign * groups[k].mean)
+    pairs = [outcomes.pair(k, first) if sign > 0 else outcomes.pair(first, k) for k in range(n_variants)]
+    leads = [difference(*pair, level, n_variants) for pair in pairs]
+    chance, risk = best_of(_as_sure(groups, (groups[first], groups[second]), pairs[second], sign))
     variants = []
     for k, group in enumerate(groups):
         low, high = interval(group, level)
+        if outcomes.unit is None:
+            low, high = max(low, 0.0), min(high, 1.0)
         lead = leads[k] if k != first else Difference(0.0, 0.0, 0.0, math.nan)
         variants.append(
             Variant(
@@ -108,11 +143,10 @@ def judge(
                 risk=float(risk[k]),
             )
         )
-    rivals = [k for k in range(n_variants) if k != first and not leads[k].p <= alpha]
+    rivals = [k for k in ranked[1:] if not (leads[k].p <= alpha and leads[k].difference > 0)]
     more = None
     if rivals and not math.isnan(leads[rivals[0]].p):
-        rival = max(rivals, key=lambda k: groups[k].mean)
-        more = _more_visitors(groups, groups[first], groups[rival], alpha)
+        more = _more_visitors(groups, pairs[rivals[0]], alpha)
     return Verdict(
         winner=None if rivals else outcomes.names[first],
         leader=outcomes.names[first],
@@ -123,10 +157,25 @@ def judge(
         more_visitors=more,
         more_days=math.ceil(more * days / sum(visitors)) if more and days else None,
         split=tuple((planned / planned.sum()).tolist()),
-        split_p=split_p(visitors, planned.tolist()),
+        split_p=split_p(assigned, planned.tolist()),
         doubt=outcomes.doubt,
         remarks=outcomes.remarks,
+        goal=outcomes.goal,
+        assigned=tuple(assigned),
+        design=dict(outcomes.design),
+        warnings=outcomes.warnings,
     )
+
+
+def _as_sure(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
+    """Groups of which the highest is the best, and whose errors give the best two the error of their test."""
+    factor = error_of(tested) / error_of(best) if error_of(best) > 0 else 1.0
+    return [
+        replace(group, mean=group.mean if sign > 0 else 1 - group.mean)
+        if group.sd is None
+        else Group(group.n, sign * group.mean, factor * group.sd)
+        for group in groups
+    ]
 
 
 def _shares(split: str | Sequence[float]) -> Sequence[float]:
@@ -139,9 +188,9 @@ def _shares(split: str | Sequence[float]) -> Sequence[float]:
         raise BadParameter(f"split must be the planned shares of the visitors, such as 90:10, got '{split}'") from None
 
 
-def _more_visitors(groups: Sequence[Group], first: Group, rival: Group, alpha: float) -> int | None:
+def _more_visitors(groups: Sequence[Group], pair: Pair, alpha: float) -> int | None:
     """Visitors of all variants until the leader is told apart from a rival, if it is as far ahead as it looks."""
-    gap, error = first.mean - rival.mean, math.sqrt(first.spread**2 / first.n + rival.spread**2 / rival.n)
+    gap, error = pair[1].mean - pair[0].mean, error_of(pair)
     if gap <= 1e-9 * error:
         return None
     times = sample_size_factor(gap, error, tail_of_each(1 - alpha, len(groups)))

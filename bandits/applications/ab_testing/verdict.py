@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ..._text.numbers import for_json, rounded_up
@@ -52,7 +52,7 @@ class Verdict:
 
     Attributes:
         winner: The variant that is significantly better than every other one; None if there is none.
-        leader: The variant with the highest mean.
+        leader: The variant with the best mean.
         variants: All, in the order of the table.
         unit: What visitors brought, such as "revenue"; None if they converted or not.
         alpha: Significance level: the accepted probability that a winner is named though variants are equal.
@@ -64,6 +64,11 @@ class Verdict:
         split_p: P-value of the chi-squared test for sample ratio mismatch.
         doubt: Why totals of the variants cannot be compared, such as a split that changed during the test, or None.
         remarks: What was assumed about the table, a sentence each.
+        goal: "max" if more is better, "min" if less is.
+        assigned: Units of randomisation of each variant, which the test for sample ratio mismatch counts.
+        design: The columns that were taken for the ``variant``, ``outcome``, ``unit``, ``period`` and ``strata``,
+            whether rows are ``paired``, and all of it in ``words``.
+        warnings: What may mislead, such as one huge order, a sentence each.
     """
 
     winner: str | None
@@ -78,6 +83,10 @@ class Verdict:
     split_p: float
     doubt: str | None
     remarks: tuple[str, ...]
+    goal: str = "max"
+    assigned: tuple[int, ...] = ()
+    design: dict[str, Any] = field(default_factory=dict)
+    warnings: tuple[str, ...] = ()
 
     @property
     def split_as_planned(self) -> bool:
@@ -93,12 +102,13 @@ class Verdict:
         return fields | {"split_as_planned": self.split_as_planned}
 
     def parts(self) -> Parts:
-        """The verdict in words, the numbers behind it, and how the table was read."""
-        return [*_in_words(self), _table(self), *(f"{line[0].upper()}{line[1:]}." for line in self.remarks)]
+        """The design, the verdict in words, the numbers behind it, and how the table was read."""
+        remarks = [f"{line[0].upper()}{line[1:]}." for line in self.remarks]
+        return [*([self.design["words"]] if self.design else []), *_in_words(self), _table(self), *remarks]
 
 
 def _table(verdict: Verdict) -> TextTable:
-    mean = "converted" if verdict.unit is None else f"{verdict.unit}\nper visitor"
+    mean = (_harm(verdict) or "converted") if verdict.unit is None else f"{verdict.unit}\nper visitor"
     level = f"{100 * (1 - verdict.alpha):g} % interval"
     ahead = f"{verdict.leader} ahead by{', in points' if verdict.unit is None else ''}\n({level})"
     rows = verdict.variants
@@ -119,23 +129,19 @@ def _table(verdict: Verdict) -> TextTable:
 def _in_words(verdict: Verdict) -> list[str]:
     """Who won and how sure that is, what it brings or risks, and how long it takes to decide: a line each."""
     lines = [] if verdict.split_as_planned else [_split_line(verdict)]
-    lines += [f"{verdict.doubt}."] if verdict.doubt else []
-    best, *others = sorted(verdict.variants, key=lambda variant: (variant.name != verdict.leader, -variant.mean))
+    lines += [f"{line}." for line in (verdict.doubt, *verdict.warnings) if line]
+    sign = 1 if verdict.goal == "min" else -1
+    best, *others = sorted(verdict.variants, key=lambda variant: (variant.name != verdict.leader, sign * variant.mean))
     if any(variant.p is not None and math.isnan(variant.p) for variant in others):
-        return [
-            *lines,
-            f"{best.name} leads: {_means(verdict, [best, *others])}.",
-            "Totals do not show whether that is chance. Bring a row for each visitor, or a column with the sum of the "
-            "squared amounts (--columns squares=NAME).",
-        ]
-    if best.mean == min(variant.mean for variant in others):
+        return [*lines, f"{best.name} leads: {_means(verdict, [best, *others])}.", _untested(verdict)]
+    if best.mean == others[-1].mean:
         return [*lines, f"{_names([best, *others])} did equally well: {_means(verdict, [replace(best, name='each')])}."]
-    rivals = [variant for variant in others if variant.p is not None and variant.p > verdict.alpha]
+    rivals = [variant for variant in others if (variant.p or 0.0) > verdict.alpha or variant.lead <= 0]
     beaten = [variant for variant in others if variant not in rivals]
     weakest = max((variant.p or 0.0 for variant in beaten), default=1.0)
     if not rivals:
         lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({p_text(weakest)}).")
-        return [*lines, _gain_line(verdict, best, others[0])]
+        return [*lines, _gain_line(verdict, best, others[0]), *_steady_split(verdict)]
     least = min(variant.p or 0.0 for variant in rivals)
     more = " or more" * (len(rivals) > 1 and least < 0.99)
     tied = [best, *rivals]
@@ -144,9 +150,42 @@ def _in_words(verdict: Verdict) -> list[str]:
         lines.append(f"{best.name} is better than {_names(beaten)} ({p_text(weakest)}).")
     lines.append(
         f"{best.name} is the best with a probability of {_chance_text(best.chance)}. Showing it to everybody risks "
-        f"{_risk_text(best)} {verdict.unit or 'conversions'} per 1,000 visitors."
+        f"{_risk_text(best)} {_counted(verdict)} per 1,000 visitors."
     )
-    return [*lines, *_patience(verdict, rivals[0])]
+    return lines if verdict.warnings else [*lines, *_patience(verdict, rivals[0])]
+
+
+def _untested(verdict: Verdict) -> str:
+    """Why there is no p-value."""
+    if verdict.doubt and any(math.isnan(variant.low) for variant in verdict.variants) and verdict.unit is None:
+        return "Variants that never ran side by side cannot be tested."
+    if min(verdict.assigned, default=2) < 2:
+        return "A variant has only one unit of randomisation, which does not show whether that is chance."
+    return (
+        "Totals do not show whether that is chance. Bring a row for each visitor, or a column with the standard "
+        "deviation or the sum of the squared amounts (--columns sd=NAME or squares=NAME)."
+    )
+
+
+def _steady_split(verdict: Verdict) -> list[str]:
+    """The warning that an unequal split may be the mean of a ramp-up, which a table without periods cannot show."""
+    if not verdict.design or verdict.design["period"] or verdict.doubt or verdict.design["paired"]:
+        return []
+    if split_p(verdict.assigned, [1] * len(verdict.assigned)) >= LEAST_P:
+        return []
+    return [
+        "This holds only if the split never changed during the test. If it did, bring a row for each day and variant."
+    ]
+
+
+def _harm(verdict: Verdict) -> str | None:
+    """The name of an outcome of which less is better."""
+    return str(verdict.design.get("outcome", "events")) if verdict.goal == "min" else None
+
+
+def _counted(verdict: Verdict) -> str:
+    """What gains and risks are measured in."""
+    return verdict.unit or (f"cases of {_harm(verdict)}" if _harm(verdict) else "conversions")
 
 
 def _names(variants: list[Variant]) -> str:
@@ -157,7 +196,9 @@ def _names(variants: list[Variant]) -> str:
 def _means(verdict: Verdict, variants: list[Variant]) -> str:
     """What visitors did with each."""
     means = [f"{_mean_text(verdict, variant)} with {variant.name}" for variant in variants[:MOST_NAMED]]
-    if verdict.unit is None:
+    if verdict.unit is None and _harm(verdict):
+        means[0] = f"the rate of {_harm(verdict)} is {means[0]}"
+    elif verdict.unit is None:
         means[0] = means[0].replace(" with", " of the visitors converted with", 1)
     else:
         means[0] = f"{verdict.unit} per visitor is {means[0]}"
@@ -169,8 +210,9 @@ def _gain_line(verdict: Verdict, best: Variant, second: Variant) -> str:
     low, high = (
         _rounded(1000 * end, 1000 * (second.lead_high - second.lead_low)) for end in (second.lead_low, second.lead_high)
     )
+    more = "more" if verdict.goal == "max" else "less" if verdict.unit else "fewer"
     return (
-        f"Showing {best.name} to everybody brings {low} to {high} more {verdict.unit or 'conversions'} per 1,000 "
+        f"Showing {best.name} to everybody brings {low} to {high} {more} {_counted(verdict)} per 1,000 "
         f"visitors than {second.name} ({100 * (1 - verdict.alpha):g} % interval). It is the best with a probability of "
         f"{_chance_text(best.chance)}."
     )
@@ -194,8 +236,8 @@ def _patience(verdict: Verdict, rival: Variant) -> list[str]:
 
 def _split_line(verdict: Verdict) -> str:
     """The warning of a sample ratio mismatch."""
-    seen = listed([f"{variant.visitors:,} with {variant.name}" for variant in verdict.variants], "and")
-    visitors = [variant.visitors for variant in verdict.variants]
+    visitors = verdict.assigned or [variant.visitors for variant in verdict.variants]
+    seen = listed([f"{n:,} with {variant.name}" for n, variant in zip(visitors, verdict.variants, strict=True)], "and")
     usual = [_usual_share(n / sum(visitors)) for n in visitors]
     check = "redirects and tracking before you trust the result"
     planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
@@ -267,6 +309,8 @@ def _risk_text(variant: Variant) -> str:
 
 def _chance_text(chance: float) -> str:
     """A probability in percent."""
+    if math.isnan(chance):
+        return "?"
     if chance > 0.999 or chance < 0.001:
         return "over 99.9 %" if chance > 0.5 else "under 0.1 %"
     return f"{100 * chance:.{0 if 0.01 <= chance <= 0.99 else 1}f} %"

@@ -5,15 +5,20 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from functools import cached_property
-from typing import Any
+from typing import Any, Literal
 
 from ...analysis.results.log import Log
 from ...errors import BadParameter
+from ...io.tables.files import is_file, read_table
 from ...io.tables.logs import frame_of_feedback
+from ...io.tables.table import Table
 from ...numerics.streams import Streams
 from ...runs.in_process import play_here
 from ...simulation.experiment import Experiment
 from ...simulation.specs import Spec, agent, environment
+from .._design.design import Design
+from .._design.questions import Reading
+from ._log_design import ask_for_action, check_roles, design_effect, log_design, rewritten, with_design
 from .arms import compare_arms
 from .policies import REPLAY, SIMULATOR, rate_policies
 from .result import LEAST_ROUNDS, ClickResult
@@ -62,6 +67,8 @@ def clicks(
     replications: int = 20,
     seed: int = 0,
     decimal: str | None = None,
+    goal: Literal["min", "max"] | None = None,
+    columns: Mapping[str, str | None] | None = None,
 ) -> ClickResult:
     """Evaluate arms and learning policies offline, on a log of clicks or other rewards (off-policy evaluation).
 
@@ -83,6 +90,8 @@ def clicks(
         replications: How often to replay the log.
         seed: Seed of all randomness.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+        goal: Whether less or more of the reward is better. None takes more, and asks where the name suggests less.
+        columns: The "unit" of randomisation, the "date" or a "stratum", where their values leave a doubt.
 
     Returns:
         A `ClickResult`, with the estimates for arms in ``arms`` and for policies in ``policies``. ``print`` it for the
@@ -100,9 +109,16 @@ def clicks(
         >>> result.arms.best["arm"], round(result.arms.best["per_1000"]), result.arms.decided
         ('new', 120, True)
     """
-    columns = {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal}
+    named = {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal}
     study = ClickStudy(
-        data, columns, features=features, agents=agents, visitors=visitors, replications=replications, seed=seed
+        data,
+        named,
+        features=features,
+        agents=agents,
+        visitors=visitors,
+        replications=replications,
+        seed=seed,
+        reading=Reading(columns or {}, goal),
     )
     return study.result(None if study.experiment is None else play_here(study.experiment))
 
@@ -111,7 +127,8 @@ class ClickStudy:
     """An offline evaluation in steps: the log, the comparison of its arms, and the replay experiment.
 
     Arguments and errors are those of `clicks`. ``columns`` says which is the action, the reward and the propensity, and
-    holds other parameters of `Logged`; with a "position", those of `LoggedPages`.
+    holds other parameters of `Logged`; with a "position", those of `LoggedPages`. ``reading`` has the goal, and
+    the roles of other columns.
     """
 
     def __init__(
@@ -124,23 +141,27 @@ class ClickStudy:
         visitors: int | None = None,
         replications: int = 20,
         seed: int = 0,
+        reading: Reading | None = None,
     ) -> None:
-        data = frame_of_feedback(data) if isinstance(data, Mapping) else data
         parameters: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
+        if isinstance(data, Mapping):
+            data = frame_of_feedback(data)
+            if "position" in data.columns and not features:  # its propensities are those at a position
+                parameters.setdefault("position", "position")
         if isinstance(data, str) and data == "shop_like":
             parameters.setdefault("position", "place")
         if "position" in parameters and features:
             raise BadParameter("features are not supported for a log of slates: leave out features or position")
         if features is not None and "position" not in parameters:
             parameters["features"] = features
-        self.replay = environment("logged_pages" if "position" in parameters else "logged", data=data, **parameters)
         self.data, self.replications, self.seed = data if isinstance(data, str) else "the table", replications, seed
-        try:
-            built = self.replay.build(Streams(seed, 2))
-        except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
-            raise BadParameter(str(error.__cause__ or error)) from error
-        self.about: dict[str, Any] = built.about()
-        self._knows_visitors = built.problem.context is not None
+        self.replay, self.about = self._open({"data": data, **parameters})
+        reading = reading or Reading()
+        if not isinstance(data, str) or is_file(data):
+            self._find_design(read_table(data, decimal=columns.get("decimal")), {"data": data, **parameters}, reading)
+        elif reading != Reading():
+            raise BadParameter(f"{data} is built in, and its design is known: leave out --goal and --columns")
+        self._knows_visitors = bool(self.about["features"])
         rounds = self.about["rounds"]
         if (visitors or 0) > rounds:
             raise BadParameter(
@@ -152,6 +173,37 @@ class ClickStudy:
             raise BadParameter(f"{column} is {self.about['mean']:g} in every row: no policy can do better than another")
         self._arms = compare_arms(self.about)
         self._agents, self._visitors = agents, visitors or min(MOST_VISITORS, rounds)
+
+    def _open(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
+        """The environment that replays a log, and its summary."""
+        replay = environment("logged_pages" if "position" in parameters else "logged", **parameters)
+        try:
+            return replay, replay.build(Streams(self.seed, 2)).about()
+        except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
+            raise BadParameter(str(error.__cause__ or error)) from error
+
+    def _find_design(self, table: Table, parameters: Mapping[str, Any], reading: Reading) -> None:
+        """Make the replay and its summary respect the log's design; ask where another reading has another winner."""
+        check_roles(reading)
+        plain = self.replay, self.about
+        if parameters.get("action", "action") == "action" and "action" not in table.frame.columns:
+            ask_for_action(table, table.find(self.about["action"]))
+
+        def read(reading: Reading) -> tuple[Design, Spec, dict[str, Any]]:
+            design = log_design(table, plain[1], reading)
+            changes = rewritten(design, plain[1])
+            replay, about = self._open({**parameters, **changes}) if changes else plain
+            return design, replay, with_design(about, design, design_effect(design, plain[1]))
+
+        def winner(about: Mapping[str, Any]) -> str:
+            arms = compare_arms(about)
+            return str(arms.best["arm"]) if arms.decided else "no arm"
+
+        design, self.replay, self.about = read(reading)
+        for doubt in design.rows.doubts:
+            first, second = winner(self.about), winner(read(doubt.other)[2])
+            if first != second:
+                raise design.rows.decisive(doubt, first, second)
 
     @property
     def _usual(self) -> tuple[Spec, ...]:

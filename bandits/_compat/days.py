@@ -1,11 +1,4 @@
-"""Stratification by day: the duration of an A/B test, and its means if the traffic split changed between days.
-
-Visitors of a Sunday differ from those of a Monday. If a variant had a tenth of the visitors on one day and half of them
-on the next, then the totals compare days rather than variants (Simpson's paradox). So means are taken day by day, and
-each day has the same weight for all variants:
-
-    mean = sum over days of  w[day] * mean[day],    w[day] = visitors[day] / all visitors
-"""
+"""Stratification by day, as 0.2.0 offered it; ``abtest`` now compares within any strata."""
 
 from __future__ import annotations
 
@@ -15,8 +8,8 @@ from typing import Any
 
 import numpy as np
 
-from ...analysis.statistics.groups import Group
-from ...numerics.arrays import FloatArray, IntArray
+from ..analysis.statistics.groups import Group
+from ..numerics.arrays import FloatArray, IntArray
 
 __all__ = ["Days", "days_of"]
 

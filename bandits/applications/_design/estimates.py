@@ -1,0 +1,207 @@
+"""Means of variants and their standard errors, within strata and with units that have several rows.
+
+Two variants are compared in the strata s that both have, each with the weight w[s] of its visitors:
+
+    mean[k] = sum over s of  w[s] * total[k, s] / visitors[k, s]
+
+Where rows belong to units, the error is the cluster-robust one (the delta method for a ratio): the residuals of a unit
+are summed before they are squared, and divided by 1 - the unit's share of the weight, as in CR2. If a unit has rows of
+both variants, their difference is squared, which makes the test a paired one.
+
+Results are `Group`s whose n and sd give Welch's t test the right error and degrees of freedom.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+import numpy as np
+
+from ...analysis.statistics.groups import Group
+from ...numerics.arrays import FloatArray, IntArray
+from .rows import crossed
+
+Pair = tuple[Group, Group]
+
+UNEQUAL = 1.4  # times as many visitors in one group as in the other
+MOST_SKEW = 0.05  # of the difference of two means, for Welch's test to keep its level
+
+
+@dataclass(frozen=True, eq=False)
+class Sample:
+    """The n rows of a test.
+
+    Attributes:
+        names: Names of the variants.
+        variant: Number of each row's variant, (n,).
+        size: Its visitors, (n,).
+        total: Sum of their outcomes, (n,).
+        within: Sum of the squared distances of these from their mean, (n,); NaN if unknown. None for yes or no.
+        unit: Number of its unit of randomisation, or of its pair, (n,). None if visitors are independent.
+        stratum: Number of its period or segment, (n,). None if the split is the same in all.
+    """
+
+    names: tuple[str, ...]
+    variant: IntArray
+    size: FloatArray
+    total: FloatArray
+    within: FloatArray | None
+    unit: IntArray | None = None
+    stratum: IntArray | None = None
+
+    @cached_property
+    def strata(self) -> IntArray:
+        """The stratum of each row, all 0 if there are none."""
+        return np.zeros_like(self.variant) if self.stratum is None else self.stratum
+
+    @cached_property
+    def seen(self) -> FloatArray:
+        """Visitors of each variant in each stratum, (K, S)."""
+        return crossed(self.strata, self.variant, self.size)
+
+    @cached_property
+    def means(self) -> FloatArray:
+        """Their means, (K, S); 0 where there are none."""
+        return crossed(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
+
+    def scatter(self, mean: FloatArray) -> FloatArray:
+        """For each row, the sum of its visitors' squared distances from a mean (n,)."""
+        within = self.total * (1 - self.total / np.maximum(self.size, 1)) if self.within is None else self.within
+        return np.asarray(np.maximum(within, 0) + (self.total - self.size * mean) ** 2 / np.maximum(self.size, 1))
+
+    @cached_property
+    def groups(self) -> tuple[Group, ...]:
+        """Each variant as if its visitors were independent and alike."""
+        n = np.bincount(self.variant, self.size)
+        mean = np.bincount(self.variant, self.total) / n
+        sd = np.sqrt(np.bincount(self.variant, self.scatter(mean[self.variant])) / np.maximum(n - 1, 1))
+        return tuple(
+            Group(int(n[k]), float(mean[k]), None if self.within is None else float(sd[k])) for k in range(len(n))
+        )
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """Two variants in the strata that both have.
+
+    Attributes:
+        sides: Each by itself, for its interval.
+        test: The two for a test of their difference.
+        dispersion: Variance of the difference, over what it would be if visitors were independent.
+    """
+
+    sides: Pair
+    test: Pair
+    dispersion: float = 1.0
+
+
+def error_of(pair: Pair) -> float:
+    """Standard error of the difference."""
+    return math.sqrt(sum(group.spread**2 / group.n for group in pair))
+
+
+def compare(sample: Sample, first: int, second: int) -> Comparison | None:
+    """Compare two variants; None if no stratum has both."""
+    both, groups = [first, second], (sample.groups[first], sample.groups[second])
+    if sample.unit is None and sample.stratum is None:
+        return Comparison(groups, groups if sample.within is None else _guarded(groups, _skew(sample, both)))
+    shared = (sample.seen[both] > 0).all(axis=0)
+    if not shared.any():
+        return None
+    weight = sample.seen.sum(axis=0) * shared / sample.seen[:, shared].sum()
+    seen = np.maximum(sample.seen[both], 1)
+    mean, n = sample.means[both] @ weight, (seen * shared).sum(axis=1)
+    variance = np.array([group.spread**2 for group in groups]) * (1 / seen @ weight**2)
+    if sample.stratum is not None and variance.sum() > 0:  # a variant may be rare just where outcomes vary most
+        variance *= max(1.0, _pooled(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
+    if sample.unit is not None:
+        return _by_units(sample, sample.unit, both, weight, mean, variance)
+    sides = _pair(n, mean, variance)
+    return Comparison(sides, sides if sample.within is None else _guarded(sides, _skew(sample, both)))
+
+
+def _pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
+    """Two groups whose means have these variances."""
+    first, second = (Group(round(n[k]), float(mean[k]), math.sqrt(variance[k] * round(n[k]))) for k in (0, 1))
+    return first, second
+
+
+def _pooled(sample: Sample, both: list[int]) -> FloatArray:
+    """Variance of a visitor's outcome in each stratum, if two variants are equal: (S,)."""
+    n = np.maximum(sample.seen[both].sum(axis=0), 1)
+    mean = (sample.seen * sample.means)[both].sum(axis=0) / n
+    return np.asarray(crossed(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n)
+
+
+def _by_units(
+    sample: Sample, unit: IntArray, both: list[int], weight: FloatArray, mean: FloatArray, independent: FloatArray
+) -> Comparison:
+    """Compare two variants by the residuals of their units, from a model with an effect of each variant and stratum."""
+    k, s, effect = sample.variant, sample.strata, np.zeros(len(sample.names))
+    effect[both] = mean
+    base = (sample.seen * (sample.means - effect[:, None]))[both].sum(axis=0)
+    base /= np.maximum(sample.seen[both].sum(axis=0), 1)
+    of_visitor = weight[s] / np.maximum(sample.seen[k, s], 1)
+    residual = crossed(unit, k, of_visitor * (sample.total - sample.size * (base[s] + effect[k])))[both]
+    share = crossed(unit, k, of_visitor * sample.size)[both]
+    if (share > 0).sum(axis=1).min() < 2:
+        unknown = _pair(np.ones(2), mean, np.full(2, np.nan))
+        return Comparison(unknown, unknown)
+    n = np.maximum(1 / (share**2).sum(axis=1), 2)  # as many equal units would be as sure
+    variance = (residual**2 / (1 - share)).sum(axis=1)
+    sides = _pair(n, mean, np.fmax(variance, independent))
+    if not (share > 0).all(axis=0).any():
+        values = (residual * n[:, None])[share > 0]
+        return Comparison(sides, _guarded(sides, _skew_of(values)), _ratio(variance.sum(), independent.sum()))
+    paired = float(((residual[1] - residual[0]) ** 2 / (1 - share.mean(axis=0))).sum())
+    test = _pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
+    if sample.within is None and crossed(unit, k, sample.size)[both].max() == 1:
+        test = _mcnemar(test, crossed(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
+    return Comparison(sides, test, _ratio(paired, independent.sum()))
+
+
+def _ratio(variance: float, independent: float) -> float:
+    return float(variance / independent) if independent > 0 else math.inf if math.isnan(independent) else 1.0
+
+
+def _mcnemar(test: Pair, yes: FloatArray) -> Pair:
+    """Widen the error of pairs of yes and no (2, units) until the t test gives the p-value of McNemar's exact test."""
+    from scipy.special import bdtr, stdtrit
+
+    wins = int((yes[0] > yes[1]).sum()), int((yes[1] > yes[0]).sum())
+    tail, (first, second) = float(bdtr(min(wins), sum(wins), 0.5)), test
+    if not 0 < tail < 0.49:
+        return test
+    error = abs((second.mean - first.mean) / float(stdtrit(first.n - 1, tail)))
+    return replace(first, sd=error * math.sqrt(first.n)), second
+
+
+def _skew(sample: Sample, both: list[int]) -> float:
+    """Skewness of amounts. Totals do not show it: it is then twice the least that amounts above 0 can have."""
+    rows = np.isin(sample.variant, both)
+    if (sample.size[rows] == 1).all():
+        return _skew_of((sample.total - sample.means[sample.variant, sample.strata])[rows])
+    spreads = [group.spread / group.mean for group in (sample.groups[k] for k in both) if group.spread > group.mean > 0]
+    return max((2 * (spread - 1 / spread) for spread in spreads), default=0.0)
+
+
+def _skew_of(residuals: FloatArray) -> float:
+    variance = float((residuals**2).mean())
+    return float((residuals**3).mean()) / variance**1.5 if variance > 0 else 0.0
+
+
+def _guarded(pair: Pair, skew: float) -> Pair:
+    """Give the smaller group at least the pooled variance, if amounts are skewed and the groups differ in size.
+
+    A small group that happens to lack the rare large amounts has a low mean and a low variance, and Welch's test then
+    calls it worse far too often.
+    """
+    small, large = sorted(pair, key=lambda group: group.n)
+    of_difference = skew * (small.n**-2 - large.n**-2) / (1 / small.n + 1 / large.n) ** 1.5
+    if abs(of_difference) <= MOST_SKEW or large.n < UNEQUAL * small.n or not small.spread < large.spread:
+        return pair
+    pooled = math.sqrt(sum(group.n * group.spread**2 for group in pair) / (small.n + large.n))
+    wider = replace(small, sd=pooled)
+    return (wider, large) if small is pair[0] else (large, wider)

@@ -1,0 +1,132 @@
+"""Usual names of columns and of variants. They suggest a role; units, periods and strata are found by their values."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+# The first name that a table has is taken. They are written as `key_of` has them.
+USUAL = {
+    "variant": "variant variation variantname variationname variantid variationid testgroup experimentgroup abgroup "
+    "group groupname arm version bucket treatment treated condition experience cohort branch cell option design "
+    "creative landingpage page ad offer",
+    "user": "userid user visitorid visitor customerid customer clientid memberid playerid participantid accountid uid "
+    "cookieid deviceid",
+    "visitors": "users visitors uniques people persons participants subjects customers players recipients members "
+    "samplesize exposures exposed assigned assignments n visits sessions impressions views pageviews delivered sent "
+    "emails trials shown reached reach size count total freq",
+    "conversions": "conversions conversion converted converters converts success successes",
+    "rate": "conversionrate conversionsrate cr cvr rate ctr clickrate clickthroughrate purchaserate signuprate",
+    "revenue": "revenue revenues income turnover gmv amount amounts spent spending ordervalue revenueperuser "
+    "revenuepervisitor purchaserevenue value profit",
+    "squares": "sumsquares sumsquaredrevenue revenuesumsquares revenuesquared squaredrevenue revenuesquares sumsq "
+    "revenuesumsq sumrevenuesquared squares",
+    "date": "date day datetime timestamp time week month createdat visitedat startdate",
+    "mean": "",
+    "sd": "",
+    "unit": "",
+    "stratum": "",
+}
+# Names of columns that may count conversions
+GOALS = (
+    "purchases purchase purchased orders order ordered transactions sales sale buyers bought signups signup signedup "
+    "registrations registered subscriptions subscribed leads goals goal installs installed clicks click clicked "
+    "responses responded replies opens opened bookings booked downloads completed outcome sum"
+)
+FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "all"}
+GAINS = {*f"{GOALS} {USUAL['conversions']} {USUAL['revenue']} reward correct retained retention".split()}
+
+
+def _words(pattern: str) -> re.Pattern[str]:
+    """A pattern for whole words of a `phrase`."""
+    return re.compile(rf"\b(?:{pattern})\b")
+
+
+LESS_IS_BETTER = _words(
+    r"(?:bounc|churn|unsub|latenc|error|fail|crash|refund|cancel|complain|abandon|delay|wait|death|defect|drop|fraud"
+    r"|mortal|relaps|infect|readmi|uninstall|timeout|chargeback|hallucinat|toxic|attrition|advers)\w*|loss(?:es)?|lost"
+    r"|costs?|cp[acm]|died|dead|pain|spam|exits?|exited|bugs?|wrong|incorrect|default(?:s|ed)|returns|returned"
+    r"|opt(?:ed)? ?outs?|regret|r?mse|mae|wer|perplexity|ms|millis\w*|ttfb|lcp|time to"
+    r"|(?:load|loading|response|run|render) ?time"
+)
+MEAN = _words(r"mean|avg|average|arpu|aov|rpv|per")
+NO_SUM = _words(r"mean|avg|average|score|rating|rate|ratio|share|percent|accuracy")
+SD = _words(r"sd|std|stdev|stddev|standard deviation")
+RUNNING = _words(r"cum|cumul\w*|running|to date|so far")
+ASSIGNMENT = _words(r"variant|variation|treatment|treat|treated|trt|arm|group|bucket")
+SEVERAL_TESTS = re.compile(r"(?:.* )?(?:experiment|test|metric|kpi|event|goal|feature flag)(?: ?(?:name|id|key|slug))?")
+ROW_NUMBER = re.compile(r"(?:row )?(?:number|no|nr|n|i|index|idx)|row|unnamed.*|")
+TEST_ITEM = _words(r"(?:question|prompt|item|task|example|sample|problem|query|seed|fold|dataset|instance|pair)s?")
+IDENTIFIER = _words(r"id|uid|uuid|key")
+NEGATION = re.compile(r"(?:did |does )?(?:not|non|no|didn t|without|un)\s?(?=\w)")
+TOGETHER = re.compile(r"(?:grand )?totals?|overall|all")
+# As tools call visitors who are in no variant, or in several
+NO_VARIANT = re.compile(
+    r"\$.*|\(.*\)|__.*__|<.*>|multiple.*|mixed|unknown|unassigned|not set|undefined|null|average|sum"
+)
+CONTROL = _words(r"control|ctrl|placebo|baseline|holdout|treatment|treated|variant|variation")
+PLACEBO = _words(r"placebo|sham")
+VARIANT = re.compile(r"(control|treatment|test|original|baseline|old|new|[a-z]?\d{1,2}|[a-z])( (group|page|version))?")
+PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design) ?(?=[a-z\d])")
+
+
+def words_of(name: str) -> list[str]:
+    """The words of a name such as userId, User_ID or "user id"."""
+    return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
+
+
+def phrase(name: object) -> str:
+    """The words of a name in small letters, with spaces between them."""
+    return " ".join(words_of(str(name))).casefold()
+
+
+def key_of(name: str) -> str:
+    """A name without what differs between dashboards: letter case, spaces, and words such as "total"."""
+    words = phrase(name).split()
+    return "".join([word for word in words if word not in FILLERS] or words)
+
+
+def role_of(name: str) -> str | None:
+    """What a column of this name usually holds."""
+    key = key_of(name)
+    roles = (role for role, names in (*USUAL.items(), ("conversions", GOALS)) if key in names.split())
+    return next(roles, None)
+
+
+def is_gain(name: str) -> bool:
+    """Whether a name is that of conversions or of money."""
+    return role_of(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(phrase(name).split())
+
+
+def has_direction(name: str) -> bool:
+    """Whether a name leaves no doubt that more is better."""
+    return is_gain(name) and key_of(name) not in ("value", "outcome", "sum", "rate", "amount")
+
+
+def is_outcome(name: str) -> bool:
+    """Whether a name is that of a result, good or bad."""
+    return is_gain(name) or LESS_IS_BETTER.search(phrase(name)) is not None
+
+
+def is_variant(name: str) -> bool:
+    """Whether a column or a sheet is called like a variant: control, B, "ad 3"."""
+    return VARIANT.fullmatch(PREFIX.sub("", phrase(name))) is not None
+
+
+def are_variants(labels: Iterable[object]) -> bool:
+    """Whether the entries of a column are those of an experiment: one is a control, or they are A, B and so on."""
+    names = sorted({phrase(label) for label in labels})
+    letters = [PREFIX.sub("", name) for name in names] == [chr(ord("a") + k) for k in range(len(names))]
+    return letters or any(CONTROL.search(name) for name in names)
+
+
+def affirmed(labels: Iterable[object]) -> object | None:
+    """Of two labels such as "click" and "no click", the one that says yes; None for any other labels."""
+    names = {phrase(label): label for label in labels}
+    if len(names) != 2:
+        return None
+    for yes, no in (names, reversed(names)):
+        negated = (start := NEGATION.match(no)) and no[start.end() :][:3] == yes[:3]
+        if negated or no in ("no", "none") or (yes.startswith(("succe", "pass")) and no.startswith("fail")):
+            return names[yes]
+    return None
