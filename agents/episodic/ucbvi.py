@@ -21,6 +21,7 @@ References:
 from __future__ import annotations
 
 import math
+from typing import ClassVar
 
 import numpy as np
 
@@ -31,6 +32,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
 from ._tabular import Planner
+from .ucbvi_practical import PracticalUCBVI
 
 __all__ = ["UCBVI"]
 
@@ -83,6 +85,7 @@ class UCBVI(Planner):
     """
 
     uses_horizon = True
+    former_versions: ClassVar[dict[int, type]] = {1: PracticalUCBVI}
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 7.0, delta: float = 0.1) -> None:
         check_at_least("c", c, 0)

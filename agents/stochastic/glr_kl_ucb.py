@@ -31,7 +31,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any, Literal
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 
@@ -191,6 +191,7 @@ class GLRKLUCB(IndexPolicy):
 
     uses_horizon = True
     changes_played_arm_only = False
+    former_versions: ClassVar[dict[int, type]]
 
     def __init__(
         self,
@@ -252,3 +253,23 @@ class GLRKLUCB(IndexPolicy):
             self.mean, self.pulls, self.reward_sum, self.forgotten, self.sums, self.step, self._by_lane,
             self.every, self.log_delta, self.everywhere, t, action, reward, lanes,
         )  # fmt: skip
+
+
+class _Version1(GLRKLUCB):
+    """As in release 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
+
+    def __init__(
+        self, problem: Problem, streams: Streams, *, changes: int = 1, delta: float | None = None,
+        exploration: float | None = None, every: int = 10, restart: Literal["arm", "all"] = "arm", tie: Tie = "first",
+    ) -> None:  # fmt: skip  # those of GLRKLUCB, without budget
+        if (horizon := problem.horizon) is not None and (alarms := problem.n_arms * changes) > 0:
+            delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
+            usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 10.0)
+            exploration = usual if exploration is None else exploration
+        super().__init__(
+            problem, streams, changes=changes, delta=delta, exploration=exploration, every=every, restart=restart,
+            budget="code", tie=tie,
+        )  # fmt: skip  # arguments in rows
+
+
+GLRKLUCB.former_versions = {1: _Version1}

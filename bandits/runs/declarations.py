@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from itertools import product
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pyarrow as pa
 
 from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one_line
 from ..io.plugins.trust import load_plugins_of
 from ..io.store.run_folder import RunFolder
+from ..registry import find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
+from ..simulation._classes import former_versions
 from ..simulation.specs import Spec, SpecKind
 from ..version import __version__
 
@@ -107,7 +111,7 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
             progress.say(line)
     try:
         _add_defaults(facts["experiment"], folder)
-        experiment = read_declaration(facts["experiment"])
+        experiment = _in_stored_versions(read_declaration(facts["experiment"]), folder)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
@@ -130,6 +134,35 @@ def begun_by(facts: Mapping[str, Any]) -> str:
     version = facts["versions"].get("bandits", "of the time")
     commit = f", commit {facts['commit']}" if version == __version__ and facts.get("commit") else ""
     return f"bandits {version}{commit}"
+
+
+def _in_stored_versions(experiment: Any, folder: RunFolder) -> Declaration:
+    """Give agents and environments the former version that their stored cells have. Only the keys of these tell it."""
+    kinds = {kind: [_versions(spec) for spec in getattr(experiment, kind, ())] for kind in ("environments", "agents")}
+    pairs = [pair for pair in product(*kinds.values()) if max(map(len, pair)) > 1]
+    if not pairs:
+        return cast(Declaration, experiment)
+    from ..simulation.cell import Cell
+
+    try:
+        keys = set(folder.cells()["cell"].to_pylist())
+    except RunFolderError:
+        keys = folder.logged_cells()
+    shared = experiment.seed, experiment.recorded_rounds, experiment.replications, experiment.extras
+    for environments, agents in pairs:
+        for environment, agent in product(environments, agents):
+            with suppress(UsageError):  # whoever plays it says what is wrong
+                if Cell(environment, agent, *shared, experiment.shuffle_arms, experiment.block).key in keys:
+                    environments[:], agents[:] = [environment], [agent]
+                    break
+    stored = {kind: [versions[0] for versions in specs] for kind, specs in kinds.items()}
+    return cast(Declaration, experiment.replace(**stored))
+
+
+def _versions(spec: Spec) -> list[Spec]:
+    """The specification, and what it may have meant in earlier releases."""
+    entry = find(spec.kind, spec.name) if spec.version is None else None
+    return [spec, *(replace(spec, version=version) for version in former_versions(entry and entry.target))]
 
 
 def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:

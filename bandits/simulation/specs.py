@@ -17,16 +17,16 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import json
-import typing
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cache, cached_property
+from functools import cached_property
 from typing import Any, Literal
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
 from ..protocol import method
 from ..registry import Entry, find, lookup
+from ._classes import constructor_advice, former_versions, keywords, known_hints, type_hints
 from ._values import alike, inside, key_of, plain, read_call, short, written
 from .delays.schedule import Arrivals
 from .hints import coerced, options
@@ -47,6 +47,8 @@ class Spec:
         changed: Parameters that were changed since then, which the title ends with.
         defaults: Of a declaration that was read from a file, the defaults of that time, as `written`. None stands for
             those of today.
+        version: Of a declaration that was read from a file, one of the ``former_versions`` of its class. None stands
+            for that of today.
     """
 
     kind: SpecKind
@@ -55,6 +57,7 @@ class Spec:
     title: str | None = None
     changed: Mapping[str, Any] = field(default_factory=dict, compare=False)
     defaults: Mapping[str, Any] | None = field(default=None, compare=False)
+    version: int | None = None
 
     def __post_init__(self) -> None:
         """Replace files and third-party objects by their contents, now, whatever becomes of them.
@@ -78,7 +81,7 @@ class Spec:
 
     def takes(self, parameter: str) -> bool:
         """Whether it has this parameter: `parameters` lacks later ones that have their defaults."""
-        return parameter in _keywords(lookup(self.kind, self.name).target)
+        return parameter in keywords(self._entry.target)
 
     @property
     def declared(self) -> dict[str, Any]:
@@ -98,18 +101,29 @@ class Spec:
     @property
     def entries(self) -> list[Entry]:
         """Its registry entry, followed by those of the agents among its parameters."""
-        return [lookup(self.kind, self.name), *(entry for inner in self._inner.values() for entry in inner.entries)]
+        return [self._entry, *(entry for inner in self._inner.values() for entry in inner.entries)]
+
+    @property
+    def _entry(self) -> Entry:
+        """Its registry entry; of a former version, with the class that plays that one today."""
+        entry = lookup(self.kind, self.name)
+        if self.version in (None, entry.version):
+            return entry
+        former = former_versions(entry.target)
+        if self.version not in former:
+            raise BadParameter(f"{self.kind} '{self.name}' has version {entry.version}, and cannot play {self.version}")
+        return dataclasses.replace(entry, target=former[self.version], version=self.version)
 
     @property
     def _inner(self) -> dict[str, Spec]:
         """Those of its parameters that are agents."""
-        names = _agent_keywords(lookup(self.kind, self.name).target)
+        names = _agent_keywords(self._entry.target)
         return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
     @property
     def arrivals(self) -> Arrivals | None:
         """When rewards of an environment arrive; None for at once."""
-        own = _keywords(lookup(self.kind, self.name).target)
+        own = keywords(self._entry.target)
         return Arrivals.of({name: value for name, value in self.parameters.items() if name not in own})
 
     @property
@@ -120,7 +134,7 @@ class Spec:
     @property
     def gives_answers(self) -> bool:
         """Whether it is a best-arm identification agent, which stops and recommends an arm."""
-        return method(lookup(self.kind, self.name).target, "answer") is not None
+        return method(self._entry.target, "answer") is not None
 
     @property
     def label(self) -> str:
@@ -150,10 +164,17 @@ class Spec:
         return dataclasses.replace(self, title=title.strip(), changed={})
 
     def with_parameters(self, **changes: Any) -> Spec:
-        """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``."""
+        """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
+
+        A parameter among the ``alternatives`` of the class replaces the others of these.
+        """
+        entry = find(self.kind, self.name)
+        alternatives = set(getattr(entry and entry.target, "alternatives", ()))
+        replaced = alternatives if alternatives & changes.keys() else set()
+        kept = {name: value for name, value in self.given.items() if name not in replaced}
         changed = {**self.changed, **changes}
         title = self.title and f"{self.title.removesuffix(f'({inside(self.changed)})')}({inside(changed)})"
-        return Spec(self.kind, self.name, {**self.given, **changes}, title, changed, self.defaults)
+        return Spec(self.kind, self.name, {**kept, **changes}, title, changed, self.defaults, self.version)
 
     def late(self, **arrivals: Any) -> Spec:
         """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
@@ -161,7 +182,7 @@ class Spec:
         Raises:
             BadParameter: One of them is a parameter of the environment itself, and means something else.
         """
-        own = _keywords(lookup(self.kind, self.name).target)
+        own = keywords(self._entry.target)
         for name in arrivals:
             if name in own:
                 raise BadParameter(
@@ -177,8 +198,8 @@ class Spec:
             BadParameter: The constructor refused a parameter's value, or ran out of memory.
             UnsupportedProblem: The agent cannot play the environment.
         """
-        entry = lookup(self.kind, self.name)
-        own = _keywords(entry.target)
+        entry = self._entry
+        own = keywords(entry.target)
         parameters = {
             name: tuple(v) if isinstance(v, list) else v for name, v in self.parameters.items() if name in own
         }
@@ -188,7 +209,7 @@ class Spec:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
             where = "" if entry.origin.startswith("bandits.") else location_of(error)
-            remedy = _constructor(self.kind, entry.target, arguments, parameters)
+            remedy = constructor_advice(self.kind, entry.target, arguments, parameters)
             raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
         except MemoryError as error:
             raise BadParameter(
@@ -204,13 +225,14 @@ class Spec:
         declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
         with suppress(UsageError):  # whoever plays it says what is wrong
             declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
-        return declared if self.title is None else declared | {"title": self.title}
+        optional = {"title": self.title, "version": self.version}
+        return declared | {name: value for name, value in optional.items() if value is not None}
 
     @staticmethod
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
-        only_known(data, ("name", "parameters", "defaults", "title"), f"{kind} '{data['name']}'")
-        spec = Spec(kind, data["name"], data["parameters"], defaults=data.get("defaults"))
+        only_known(data, ("name", "parameters", "defaults", "title", "version"), f"{kind} '{data['name']}'")
+        spec = Spec(kind, data["name"], data["parameters"], defaults=data.get("defaults"), version=data.get("version"))
         return spec if data.get("title") is None else spec.named(data["title"])
 
 
@@ -226,19 +248,6 @@ def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None
     """
     if unknown := sorted(data.keys() - set(known)):
         raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
-
-
-def _constructor(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
-    """What a constructor must take, if it cannot be called as it was."""
-    try:
-        inspect.signature(target).bind(*arguments, **parameters)
-    except TypeError:
-        takes = {"agent": "problem, streams, *, ", "environment": "streams, *, ", "trial": "*, "}[kind]
-        known = "; problem.n_arms is the number of arms" if kind == "agent" else ""
-        return f": the constructor must be __init__(self, {takes}parameters...){known}"
-    except ValueError:  # it tells nothing of its parameters
-        pass
-    return ""
 
 
 def agent(name: str, **parameters: Any) -> Spec:
@@ -291,11 +300,11 @@ def _without_files(spec: Spec) -> dict[str, Any]:
         UnknownName: There is no such agent or environment, yet.
         BadParameter: A file cannot be read, or an object is not what it should be.
     """
-    target = lookup(spec.kind, spec.name).target
+    target = spec._entry.target
     resolve = method(target, "resolve") or dict
     try:
         given = {name: plain(value) for name, value in resolve(spec.given).items()}
-        given = given if spec.kind != "environment" or "delay" in _keywords(target) else Arrivals.resolve(given)
+        given = given if spec.kind != "environment" or "delay" in keywords(target) else Arrivals.resolve(given)
     except (ValueError, TypeError) as error:
         raise BadParameter(f"{spec.kind} '{spec.name}': {error}") from error
     return given | {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
@@ -303,12 +312,12 @@ def _without_files(spec: Spec) -> dict[str, Any]:
 
 def _resolve(spec: Spec) -> dict[str, Any]:
     """Check given parameters against the constructor's keyword-only ones and fill in the defaults."""
-    target = lookup(spec.kind, spec.name).target
-    accepted, hints = _keywords(target), _known_hints(target)
+    target = spec._entry.target
+    accepted, hints = keywords(target), known_hints(target)
     if spec.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
-        late = {name: p for name, p in _keywords(Arrivals).items() if name not in accepted}
+        late = {name: p for name, p in keywords(Arrivals).items() if name not in accepted}
         accepted = accepted | {name: p for name, p in late.items() if name in spec.given}
-        hints = {**_type_hints(Arrivals), **hints}
+        hints = {**type_hints(Arrivals), **hints}
     for name in spec.given:
         if name not in accepted:
             known = f"It has: {', '.join(accepted) or 'none'}."
@@ -344,31 +353,14 @@ def _resolve(spec: Spec) -> dict[str, Any]:
     return resolved
 
 
-@cache
-def _keywords(target: Any) -> dict[str, inspect.Parameter]:
-    """Keyword-only arguments of a constructor: its parameters."""
-    return {p.name: p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY}
-
-
-@cache
-def _type_hints(target: Any) -> dict[str, Any]:
-    return typing.get_type_hints(target.__init__)
-
-
-def _known_hints(target: Any) -> dict[str, Any]:
-    with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
-        return _type_hints(target)
-    return {}
-
-
 def _agent_keywords(target: Any) -> list[str]:
     """Parameters whose values are agents."""
-    return [name for name, hint in _known_hints(target).items() if Spec in options(hint)]
+    return [name for name, hint in known_hints(target).items() if Spec in options(hint)]
 
 
 def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
     """An agent from a `Spec`, from text, or from what `Spec.as_json` wrote; None if the parameter is optional."""
-    optional = type(None) in options(_type_hints(lookup(outer.kind, outer.name).target)[parameter])
+    optional = type(None) in options(type_hints(outer._entry.target)[parameter])
     if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
         return value
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():

@@ -8,6 +8,7 @@ goes on as it was: see `FORMER_DEFAULTS` in `bandits.live.knowledge`.
 from __future__ import annotations
 
 import json
+import math
 import tarfile
 from pathlib import Path
 
@@ -92,3 +93,25 @@ def test_runs_are_read_verified_and_continued(archive, bandits):
     resumed = bandits("resume", folder / "plugin", "--replications", 6, "--backend", "serial", "--quiet", *own)
     assert resumed.code == 0, resumed.err
     assert set(load(folder / "plugin").summary()["replications"]) == {6}
+
+
+def test_cells_of_former_versions_of_agents_are_verified_and_continued(archive, bandits):
+    """The regrets are those of four replications of 0.1.0; the run has two."""
+    folder = archive("former_versions")
+    resumed = bandits("resume", folder / "former", "--replications", 4, "--backend", "serial", "--quiet")
+    assert resumed.code == 0, resumed.err
+    regrets = {
+        f"{row.agent} on {row.environment}": row.regret for row in load(folder / "former").summary().itertuples()
+    }
+    assert regrets == pytest.approx(json.loads((folder / "regrets.json").read_text()), rel=1e-12)
+    verified = bandits("verify", folder / "former", "--sample", 1)
+    assert verified.code == 0, verified.out
+
+
+def test_the_changelog_says_how_to_get_the_former_glr_kl_ucb(archive):
+    world, alarms = environment("piecewise", means=[[0.9, 0.5, 0.2], [0.1, 0.5, 0.8]], starts=[1, 700]), 3 * 2
+    formulas = {"delta": 1 / math.sqrt(alarms * 1500), "exploration": math.sqrt(alarms * math.log(1500) / 1500) / 10}
+    former = agent("glr_kl_ucb", restart="all", budget="code", **formulas)
+    regrets = json.loads((archive("former_versions") / "regrets.json").read_text())
+    expected = regrets[f"glr_kl_ucb(restart=all, changes=2) on {world.label}"]
+    assert simulate(world, former, horizon=1500, replications=4, seed=0).summary().regret[0] == pytest.approx(expected)
