@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.wording import one_line
+from bandits._text.wording import one_line, some
 from bandits.io.tables.files import read_table
 from bandits.io.tables.table import Table
 from bandits.numerics.kernels import log
@@ -36,12 +36,28 @@ def ratings_of_votes(data: str, digest: str | None) -> tuple[list[float], str]:
     shown = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
     options, codes = np.unique(np.concatenate(shown), return_inverse=True)
     first, second = codes.reshape(2, -1)
+    _check_connected(table.name, options, first, second)
     ratings = bradley_terry(first, second, _share(table, pair, shown, names), len(options))
     listed = ", ".join(
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
     )
     note = f"Elo ratings from {len(first):,} votes: {listed}."
     return ratings, " ".join(filter(None, (table.note, note)))
+
+
+def _check_connected(name: str, options: Any, first: IntArray, second: IntArray) -> None:
+    """Refuse votes whose comparison graph falls apart: they do not say how the ratings of its parts differ."""
+    from scipy.sparse import coo_array
+    from scipy.sparse.csgraph import connected_components
+
+    met = coo_array((np.ones(len(first)), (first, second)), shape=(len(options),) * 2)
+    n_parts, part = connected_components(met, directed=False)
+    if n_parts > 1:
+        these, others = (some([one_line(str(option)) for option in options[of]], "or") for of in (part == 0, part > 0))
+        raise ValueError(
+            f"{name}: no vote compares {these} with {others}, so their ratings have no common scale. Add such votes, "
+            "or keep those of one group"
+        )
 
 
 def bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_options: int) -> list[float]:

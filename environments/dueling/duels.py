@@ -100,6 +100,7 @@ class Duels(Arms):
 
     examples = ({"ratings": [1100, 1200, 1000]}, {"n_options": 4})
     later_parameters = ("data", "digest")
+    alternatives = ("ratings", "wins", "n_options", "data")
     resolve = staticmethod(with_digest)
 
     def __init__(

@@ -67,3 +67,18 @@ def test_a_table_without_votes_says_so(tmp_path):
     (tmp_path / "votes.csv").write_text("model_a,model_b,winner\n")
     with pytest.raises(ValueError, match=r"votes\.csv has no rows"):
         environment("duels", data=str(tmp_path / "votes.csv")).build(Streams(seed=0, size=2))
+
+
+def test_groups_of_options_that_never_met_are_refused():
+    votes = pd.DataFrame({"model_a": ["x", "p"], "model_b": ["y", "q"], "winner": ["x", "q"]})
+    with pytest.raises(ValueError, match="no vote compares p or q with x or y"):
+        environment("duels", data=votes).build(Streams(0, 2))
+
+
+@pytest.mark.parametrize("name", ["preferences", "preferences_upset"])
+def test_votes_replace_the_options_of_an_experiment(bandits, tmp_path, name):
+    table(winner=["x", "y", "x"]).to_csv(tmp_path / "votes.csv", index=False)
+    options = "--horizon", 10, "--replications", 2, "--agents", "uniform", "--backend", "serial"
+    reply = bandits("run", name, "--set", f"duels.data={tmp_path / 'votes.csv'}", "--out", tmp_path / "run", *options)
+    assert reply.code == 0, reply.err
+    assert "Elo ratings from 3 votes" in reply.out + reply.err
