@@ -302,7 +302,7 @@ class SupportsGaps(Protocol):
 
     @abstractmethod
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """The best mean minus the mean of an arm, (B,)."""
+        """The best mean minus the mean of an arm, (B,); beside ``best_single_arm``, means over all contexts."""
 
 
 class SupportsMoreBounds(Protocol):

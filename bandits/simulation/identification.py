@@ -31,14 +31,17 @@ class Answers:
 
     Args:
         agent: An agent with a method ``answer``.
-        environment: What it plays; it knows whether an answer is right if it has ``best_action``, and with ``gap_of``
-            also where several arms are best.
+        environment: What it plays; it knows whether an answer is right if it has ``best_single_arm``, or
+            ``best_action`` and contexts that do not change. With ``gap_of``, several arms may be best.
         size: Number of replications B.
     """
 
     def __init__(self, agent: Agent, environment: Environment, size: int) -> None:
         self._ask = method(agent, "answer")
-        self._best, self._gap = method(environment, "best_action"), method(environment, "gap_of")
+        self._best, self._gap = method(environment, "best_single_arm"), method(environment, "gap_of")
+        context = environment.problem.context
+        if self._best is None and (context is None or context.features is not None):  # else best for one context only
+            self._best = method(environment, "best_action")
         if environment.problem.n_places is not None:  # the best list does not say which arm is best
             self._best = None
         self._n_arms = environment.problem.n_arms

@@ -17,7 +17,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from ._data import labelled
@@ -59,6 +59,7 @@ class Classification(DrawnRows):
         self.note, self._labels = dataset.note, dataset.labels
         frequency = np.bincount(dataset.labels)
         self._usual = np.full(streams.size, frequency.argmax())
+        self._gaps = (frequency.max() - frequency) / frequency.sum()
         self.problem = Problem(n_arms=len(frequency), reward_range=(0.0, 1.0), context=dataset.context)
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -73,3 +74,8 @@ class Classification(DrawnRows):
     def best_single_arm(self, t: int) -> IntArray:
         """The most frequent class, shape (B,)."""
         return self._usual
+
+    def gap_of(self, t: int, action: IntArray) -> FloatArray:
+        """The share of the most frequent class minus that of this one, shape (B,)."""
+        gap: FloatArray = self._gaps[action]
+        return gap

@@ -127,7 +127,7 @@ class Scored(DrawnRows):
         single = int(alone.argmax())
         best = f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round."
         self._add_to_note(table.note, best)
-        self._single = np.full(streams.size, single)
+        self._single, self._gaps = np.full(streams.size, single), alone[single] - alone
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
         context = None if table.features is None else context_of(table.features)
@@ -145,3 +145,8 @@ class Scored(DrawnRows):
     def best_single_arm(self, t: int) -> IntArray:
         """The arm with the best mean over all rows, shape (B,)."""
         return self._single
+
+    def gap_of(self, t: int, action: IntArray) -> FloatArray:
+        """By how much the mean of an arm over all rows falls short of the best one, shape (B,)."""
+        gap: FloatArray = self._gaps[action]
+        return gap
