@@ -102,7 +102,7 @@ def as_csv(table: pd.DataFrame) -> str:
     """CSV whose text neither steers a terminal nor is taken for a formula by a spreadsheet."""
     table = _lists_as_text(table)
     text = table.select_dtypes(exclude=["number", "bool"])
-    table = table.assign(**{name: text[name].map(csv_cell) for name in text})
+    table = table.assign(**{name: text[name].map(csv_cell) for name in text}).rename(columns=csv_cell)
     return str(table.to_csv(index=False, lineterminator="\n"))  # a text stream adds the platform's line ends itself
 
 

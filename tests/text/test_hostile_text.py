@@ -134,3 +134,7 @@ def test_what_steers_is_shown_and_what_is_long_is_cut_in_the_middle():
     assert cut.endswith("bbb")
     assert "(100,000 characters)" in cut
     assert len(cut) < 1_100
+
+
+def test_the_header_of_a_csv_is_no_formula_either():
+    assert as_csv(pd.DataFrame({"=1+1": [-1], "b": ["=2"]})) == "'=1+1,b\n-1,'=2\n"
