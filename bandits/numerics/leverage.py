@@ -33,7 +33,11 @@ def polynomials(points: FloatArray, degree: int) -> FloatArray:
     columns = [np.prod([power[:, k] for power, k in zip(powers, one, strict=True)], axis=0) for one in terms]
     basis, triangle = np.linalg.qr(np.stack(columns, axis=1))
     size = np.abs(np.diag(triangle))
-    return np.ascontiguousarray(basis[:, size > 1e-9 * size.max()])  # terms that the pool cannot tell apart
+    if (size > 1e-9 * size.max()).all():
+        return np.ascontiguousarray(basis)
+    # The pool cannot tell some terms apart, such as 1 and x^2 where x has two values. QR then spans something else.
+    basis, size, _ = np.linalg.svd(np.stack(columns, axis=1), full_matrices=False)
+    return np.ascontiguousarray(basis[:, size > 1e-9 * size.max()])
 
 
 def leverages(features: FloatArray) -> FloatArray:

@@ -10,9 +10,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter
-from ...io.tables.columns import is_lists, is_words
 from ...io.tables.table import Table, as_text
 from ...protocol import FloatArray, IntArray
+from ._features import features_of, text_columns
 
 __all__ = ["Guesses", "read_guesses"]
 
@@ -75,10 +75,10 @@ def read_guesses(
             "column that is 1 where the prediction is correct (right)"
         )
     others = table.others(label, guess, right)
-    words = [name for name in others if is_words(table.column(name)) and not is_lists(table.column(name))]
+    words = text_columns(table, others)
     texts = [as_text(cell) for cell in _cells(table, words[0])] if words else None
-    names = [name for name in others if name not in words] if features is None else features
-    return Guesses(table.features(names), wrong, mistakes, texts, guesses, table.note)
+    points, note = features_of(table, others, features)
+    return Guesses(points, wrong, mistakes, texts, guesses, note)
 
 
 def _comparable(table: Table, *names: str) -> list[list[Any]]:

@@ -17,11 +17,11 @@ from ..._text.numbers import count_text
 from ..._text.wording import count as counted
 from ..._text.wording import listed
 from ...errors import BadParameter
-from ...io.tables.columns import is_words
 from ...io.tables.files import read_table
 from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
 from ...numerics.streams import Streams
 from ...protocol import FloatArray
+from ._features import features_of
 
 __all__ = ["Prediction", "predict"]
 
@@ -42,7 +42,7 @@ class Prediction:
         error: Weighted root mean squared leave-one-out error; None without predictions.
         spread: Standard deviation of the labels; None without predictions.
         frame: The table, with a column ``predicted`` if there are predictions.
-        note: What was assumed while the table was read; None if nothing was.
+        note: What was assumed or left out while the table was read; None if nothing was.
     """
 
     known: int
@@ -99,7 +99,7 @@ def predict(
         label: Column with the measured values; empty in other rows. None: nothing is measured yet.
         count: Labelling budget: how many rows you can measure in all.
         degree: Total degree of the polynomial. Default: as high as ``count`` allows.
-        features: Columns with the coordinates of a point. Default: all other columns of numbers.
+        features: Columns with the coordinates of a point: numbers or categories. Default: all other columns of numbers.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
 
     Returns:
@@ -122,8 +122,7 @@ def predict(
     table = read_table(data, decimal=decimal)
     labels = np.full(len(table), np.nan) if label is None else table.numbers(label, "labels", empty=np.nan)
     measured = ~np.isnan(labels)
-    names = [name for name in table.others(label) if not is_words(table.column(name))] if features is None else features
-    points = table.features(names)
+    points, note = features_of(table, table.others(label), features, categories=True)
     degree = _highest(points.shape[1], count) if degree is None else degree
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
         least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
@@ -135,18 +134,20 @@ def predict(
     chance = chances(leverages(terms), min(count, len(points)))
     luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(chance, tree_order(points), luck)
+    lacking = chosen[~measured[chosen]]  # too many, if other rows were measured: those of most leverage come first
+    lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][: max(count - int(measured.sum()), 0)]
     predicted, off = _fitted(terms, chance, measured, labels[measured])
     frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
     return Prediction(
         known=int(measured.sum()),
-        next=tuple(sorted((chosen[~measured[chosen]] + 1).tolist())),
+        next=tuple(sorted((lacking + 1).tolist())),
         degree=degree,
         terms=terms.shape[1],
         predicted=predicted,
         error=off,
         spread=None if off is None else float(labels[measured].std()),
         frame=frame,
-        note=table.note,
+        note=note,
     )
 
 

@@ -121,3 +121,9 @@ def test_the_command_says_the_same(letters, bandits, tmp_path):
     printed = bandits("failures", "letters.csv", "--guess", "guess", "--label", "truth", "--json").json
     assert printed["errors"] == failures(letters, label="truth", guess="guess").errors
     assert bandits("failures", "letters.csv").err.startswith("error: name the columns of letters.csv")
+
+
+def test_columns_of_words_that_are_left_out_are_named():
+    table = pd.DataFrame({"x": range(40), "camera": ["old", "new"] * 20, "right": [0, 1] * 20})
+    assert "left out of the features: camera." in str(failures(table, right="right"))
+    assert failures(table, right="right", features=["x"]).note is None

@@ -90,3 +90,34 @@ def test_the_command_writes_the_table_with_its_predictions(alloys, bandits, tmp_
     assert "degree 2 (6 terms)" in reply.out
     written = pd.read_csv(tmp_path / "all.csv")
     np.testing.assert_allclose(written.predicted, strength, atol=3)
+
+
+@pytest.fixture
+def metals():
+    """200 settings; the strength is known in a quarter of them, chosen at random."""
+    rows = [(heat, minutes, metal) for heat in range(10) for minutes in range(10) for metal in ("steel", "brass")]
+    table = pd.DataFrame(rows, columns=["heat", "minutes", "metal"])
+    truth = table.heat**3 / 100 + table.minutes * (table.metal == "steel")
+    return table.assign(strength=truth.where(np.random.default_rng(0).permutation(200) < 50)), truth
+
+
+def test_words_are_categories_if_they_are_named_and_else_reported(metals):
+    table, truth = metals
+    assert "left out of the features: metal." in str(predict(table, label="strength"))
+    result = predict(table, label="strength", features=["heat", "minutes", "metal"])
+    assert result.note is None
+    assert result.predicted == pytest.approx(truth.to_numpy(), abs=1e-8)
+
+
+def test_a_word_among_numbers_is_no_category(metals):
+    table = metals[0].astype({"heat": str})
+    table.loc[4, "heat"] = "1O"
+    with pytest.raises(BadParameter, match="row 5"):
+        predict(table, label="strength", features=["heat", "minutes"])
+
+
+@pytest.mark.parametrize(("count", "more"), [(60, 10), (50, 0), (40, 0)])
+def test_rows_that_it_did_not_ask_for_count_too(metals, count, more):
+    table = metals[0]
+    rows = [row - 1 for row in predict(table, label="strength", count=count).next]
+    assert table.strength[rows].isna().sum() == len(rows) == more
