@@ -135,7 +135,11 @@ def predict(
     luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(chance, tree_order(points), luck)
     lacking = chosen[~measured[chosen]]  # too many, if other rows were measured: those of most leverage come first
-    lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][: max(count - int(measured.sum()), 0)]
+    if (left := count - int(measured.sum())) >= 0:
+        lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][:left]
+    elif lacking.size:
+        over = f"The budget of {count} rows is exceeded already: those named only complete a design of that size."
+        note = " ".join(filter(None, [note, over]))
     predicted, off = _fitted(terms, chance, measured, labels[measured])
     frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
     return Prediction(
