@@ -25,8 +25,8 @@ from ..analysis.statistics.intervals import check_level
 from ..analysis.statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
 from ..errors import BadParameter, RunFolderError
 from ..io.store.run_folder import RunFolder
+from ..numerics.streams import Streams
 from ..protocol import Traits
-from ..registry import lookup
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
@@ -182,8 +182,8 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     if experiment.block > 1:
         raise BadParameter("--until-separated compares single replications: leave out --log summary")
     environments = [cell.environment for cell in experiment.cells()]
-    for spec in environments:
-        if Traits.of(lookup("environment", spec.name).target).regret_unknown:
+    for spec in {spec.full_label: spec for spec in environments}.values():
+        if Traits.of(spec.build(Streams(experiment.seed, 2))).regret_unknown:
             raise BadParameter(
                 f"--until-separated compares regret, which is unknown on {spec.label}: leave out the option"
             )

@@ -21,7 +21,8 @@ from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
-from ..protocol import Problem, method
+from ..protocol import method
+from ._unbatched import build_batched
 from .blocks import block_of
 from .cell import Cell, LeftOut
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
@@ -226,9 +227,7 @@ class Experiment:
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
-                env = env_spec.build(Streams(self.seed, 2))
-                if not isinstance(getattr(env, "problem", None), Problem):
-                    raise BadParameter(f"environment {env_spec.label} has no attribute 'problem' of type Problem")
+                env = build_batched(env_spec, Streams(self.seed, 2))
             except excused as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue

@@ -125,26 +125,34 @@ def registered(name: str, make: Callable[..., Any], base: type, source: str, fir
     Raises:
         BadParameter: ``make`` is not callable.
     """
+    return register_agent(name, source=source)(wrapping_class("agent", name, make, base, (first, "seed")))
+
+
+def wrapping_class(kind: str, name: str, make: Callable[..., Any], base: type, arguments: tuple[str, ...]) -> type:
+    """A subclass of ``base``, an agent or environment, whose parameters are the keyword-only arguments of ``make``.
+
+    Raises:
+        BadParameter: ``make``, which takes these positional arguments, is not callable.
+    """
+    listed = ", ".join(arguments)
     if not callable(make):
-        kind = type(make).__name__
+        got = type(make).__name__
         raise BadParameter(
-            f"make must be a function that returns a new object for each replication, got one {kind}: give "
-            f"lambda {first}, seed: {kind}(...)"
+            f"make must be a function that returns a new object for each replication, got one {got}: give "
+            f"lambda {listed}: {got}(...)"
         )
-    summary = (inspect.getdoc(make) or f"{name}, an external agent").split("\n")[0]
-    keywords = [p for p in inspect.signature(make).parameters.values() if p.kind is p.KEYWORD_ONLY]
-    leading = [inspect.Parameter(n, inspect.Parameter.POSITIONAL_ONLY) for n in ("problem", "streams")]
-    cls = type(
-        name,
-        (base,),
-        {
-            "__doc__": f"{summary} (external: one Python object per replication, slow).",
-            "__module__": make.__module__,
-            "__signature__": inspect.Signature([*leading, *keywords]),
-            "make": staticmethod(make),
-        },
-    )
-    return register_agent(name, source=source)(cls)
+    signature = inspect.signature(make)
+    summary = (inspect.getdoc(make) or f"{name}, an external {kind}").split("\n")[0]
+    keywords = [p for p in signature.parameters.values() if p.kind is p.KEYWORD_ONLY]
+    given = ("problem", "streams") if kind == "agent" else ("streams",)
+    leading = [inspect.Parameter(n, inspect.Parameter.POSITIONAL_ONLY) for n in given]
+    attributes = {
+        "__doc__": f"{summary} (external: one Python object per replication, slow).",
+        "__module__": make.__module__,
+        "__signature__": inspect.Signature([*leading, *keywords]),
+        "make": staticmethod(make),
+    }
+    return type(name, (base,), attributes)
 
 
 def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str = "") -> type:
