@@ -14,7 +14,7 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
-from ..stochastic._rewards import need_unit_interval
+from ..stochastic._rewards import reward_interval
 
 __all__ = ["Planner", "find_state", "plan_ahead", "states_of"]
 
@@ -86,16 +86,19 @@ def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, 
 class Planner:
     """Follows a plan, which `plan` makes for each episode.
 
+    Bounded rewards outside [0, 1] are mapped into it linearly. Episodes have equal length, so no best policy changes.
+
     Attributes:
         visits: How often each action was played in each state, (S, K, B).
-        reward_sum: Sums of the rewards, (S, K, B).
+        reward_sum: Sums of the rewards so mapped, (S, K, B).
         moves: How often each state came next, (S, K, S, B). Nobody sees what follows the last round of an episode.
         policy: The plan: an action for each round of the episode and state, (H, S, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_states, episode = states_of(problem)
-        need_unit_interval(problem)
+        low, high = reward_interval(problem)
+        self._low, self._width = min(low, 0.0), max(high, 1.0) - min(low, 0.0)
         shape, size = (n_states, problem.n_arms), streams.size
         self.visits, self.reward_sum = np.zeros((2, *shape, size))
         self.moves = np.zeros((*shape, n_states, size))
@@ -117,4 +120,5 @@ class Planner:
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         first = (t - 1) % len(self.policy) == 0
-        count_round(self.visits, self.reward_sum, self.moves, self._state, action, feedback.reward, self._before, first)
+        reward = (feedback.reward - self._low) / self._width
+        count_round(self.visits, self.reward_sum, self.moves, self._state, action, reward, self._before, first)

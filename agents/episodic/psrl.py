@@ -28,7 +28,7 @@ __all__ = ["PSRL"]
 
 @register_agent("psrl", source="Osband, Russo and Van Roy (2013), Alg. 1")
 class PSRL(Planner):
-    """PSRL: posterior sampling for reinforcement learning in tabular MDPs; rewards in [0, 1].
+    """PSRL: posterior sampling for reinforcement learning in tabular MDPs; bounded rewards.
 
     Args:
         prior: Dirichlet prior count of each next state, at least 0.01.

@@ -72,7 +72,7 @@ def lower_values(
 
 @register_agent("ucbvi", source="Azar, Osband and Munos (2017), Alg. 1 to 3", version=2)
 class UCBVI(Planner):
-    """UCBVI: optimistic value iteration with the exploration bonus of the proof; rewards in [0, 1].
+    """UCBVI: optimistic value iteration with the exploration bonus of the proof; bounded rewards.
 
     If the horizon is unknown, T is the number of rounds so far.
 

@@ -32,7 +32,7 @@ __all__ = ["PracticalUCBVI"]
 
 @register_agent("ucbvi_practical", source="Azar, Osband and Munos (2017), Alg. 1; bonus of this project")
 class PracticalUCBVI(Planner):
-    """UCBVI with a smaller exploration bonus, which learns much sooner; rewards in [0, 1].
+    """UCBVI with a smaller exploration bonus, which learns much sooner; bounded rewards.
 
     Args:
         c: Weight of the bonus, at least 0. 0.01 is better on `river_swim`, and too little where rewards are noisy:
