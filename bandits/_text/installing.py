@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import importlib
 import shlex
 from pathlib import Path
+from typing import Any
 
-__all__ = ["DISTRIBUTION", "install_command"]
+from ..errors import UsageError
+
+__all__ = ["DISTRIBUTION", "import_of_extra", "install_command"]
 
 DISTRIBUTION = "bandits-engine"  # what pip calls us; "bandits" on the package index is somebody else's
 
@@ -19,3 +23,15 @@ def install_command(extra: str) -> str:
     if (root / "pyproject.toml").is_file():
         return f"pip install -e {shlex.quote(f'{root}[{extra}]')}"
     return f"pip install {shlex.quote(f'{DISTRIBUTION}[{extra}]')}"
+
+
+def import_of_extra(module: str, extra: str) -> Any:
+    """Import a module that an extra of ours installs.
+
+    Raises:
+        UsageError: It is not installed.
+    """
+    try:
+        return importlib.import_module(module)
+    except ImportError as error:
+        raise UsageError(f"needs {module}, which is not installed: {install_command(extra)}") from error

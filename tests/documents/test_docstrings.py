@@ -28,6 +28,8 @@ def test_arguments_and_result_are_documented(name):
 
 @pytest.mark.parametrize("name", docstrings.exported())
 def test_the_example_prints_what_it_shows(name, tmp_path, monkeypatch):
+    if name.startswith("to_"):  # an export to the package of that name, which is optional
+        pytest.importorskip(name.removeprefix("to_"))
     monkeypatch.chdir(tmp_path)
     text = inspect.getdoc(getattr(bandits, name))
     example = doctest.DocTestParser().get_doctest(text, {"__name__": "example"}, name, None, 0)

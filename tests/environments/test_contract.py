@@ -27,7 +27,7 @@ from environment_examples import (
 
 from bandits import Bound, Context, Problem
 from bandits.errors import BadParameter
-from bandits.registry import Entry
+from bandits.registry import Entry, lookup
 from bandits.simulation.specs import Spec
 
 
@@ -104,10 +104,12 @@ def test_a_parameter_that_it_does_not_have_is_refused_by_name(spec: Spec):
 
 @every_example
 def test_a_parameter_of_the_wrong_type_is_refused_by_name(spec: Spec):
-    """An object is the right type for none."""
+    """An object is the right type for none but a mapping, and a list is not for that."""
+    hints = inspect.signature(lookup("environment", spec.name).target).parameters
     for name in spec.parameters:
+        is_mapping = name in hints and str(hints[name].annotation).startswith("Mapping")
         with pytest.raises(BadParameter, match=rf"\b{name} must be "):
-            _ = spec.with_parameters(**{name: {"an": "object"}}).parameters
+            _ = spec.with_parameters(**{name: ["a list"] if is_mapping else {"an": "object"}}).parameters
 
 
 @every_example

@@ -1,0 +1,62 @@
+"""Sparse transition table in the layout of Gymnasium's toy-text environments, and its optimal action values."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+
+from bandits.protocol import FloatArray
+
+__all__ = ["TransitionTable"]
+
+
+class TransitionTable:
+    """The outcomes of every state and action. An outcome that ends the episode leads to the state ``ended``.
+
+    Args:
+        table: ``table[observation][action]`` lists tuples (probability, next observation, reward, terminated).
+        state_of: Returns the number of an observation, below ``ended``.
+        ended: Number of the last state, which pays nothing and is never left.
+        first_action: The action that is arm 0.
+        n_arms: Number of actions K.
+    """
+
+    def __init__(self, table: Any, state_of: Callable[[Any], int], ended: int, first_action: int, n_arms: int) -> None:
+        rows = [
+            (state_of(observation), action - first_action, ended if done else state_of(following), float(reward), p)
+            for observation, actions in table.items()
+            for action, outcomes in actions.items()
+            for p, following, reward, done in outcomes
+            if p > 0
+        ]
+        self._possible, self._shape = {row[:4] for row in rows}, (ended + 1, n_arms)
+        state, arm, self._following, self._reward, self._probability = map(np.array, zip(*rows, strict=True))
+        self._pair = state * n_arms + arm
+        self.reward_range = float(self._reward.min()), float(self._reward.max())
+
+    @staticmethod
+    def is_one(table: Any) -> bool:
+        """Whether an attribute has the layout of a transition table."""
+        if not isinstance(table, Mapping) or not all(isinstance(actions, Mapping) for actions in table.values()):
+            return False
+        cells = [outcomes for actions in table.values() for outcomes in actions.values()]
+        return bool(cells) and all(
+            isinstance(outcomes, list | tuple)
+            and all(isinstance(outcome, list | tuple) and len(outcome) == 4 for outcome in outcomes)
+            for outcomes in cells
+        )
+
+    def allows(self, state: int, arm: int, following: int, reward: float) -> bool:
+        """Whether this outcome has a positive probability."""
+        return (state, arm, following, reward) in self._possible
+
+    def best_values(self, episode: int) -> FloatArray:
+        """Compute Q* by backward induction, for each round of an episode, state and action: (H, S, K)."""
+        values, later = np.empty((episode, *self._shape)), np.zeros(self._shape[0])
+        for h in reversed(range(episode)):
+            terms = self._probability * (self._reward + later[self._following])
+            values[h] = np.bincount(self._pair, terms, minlength=values[h].size).reshape(self._shape)
+            later = values[h].max(axis=1)
+        return values

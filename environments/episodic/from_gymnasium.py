@@ -1,0 +1,203 @@
+"""Gymnasium environments with discrete spaces, as episodic Markov decision processes (MDPs).
+
+Each replication steps its own ``gymnasium.make(id)``, which is reset at the start of every episode with a seed from the
+replication's stream. So all agents meet the same random numbers in an episode.
+
+Episodes have a fixed length. One that Gymnasium ends earlier stays in an extra, last state with reward 0 for its
+remaining rounds. The sum of an episode's rewards is therefore Gymnasium's undiscounted return.
+
+Regret is ``V*(s) - Q*(s, a)`` as in `mdp`, if the environment has a transition table ``P``, as most toy-text
+environments do, and no wrapper that could change it. Every step is checked against the table. Else regret is unknown.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from bandits._text.installing import import_of_extra
+from bandits._text.wording import shortened
+from bandits.errors import PlayError
+from bandits.numerics.streams import Streams
+from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_environment
+
+from .._base import BaseEnvironment
+from .._checks import at_least
+from ._transition_table import TransitionTable
+
+__all__ = ["FromGymnasium"]
+
+_MOST_STATES = 100_000  # the context has a row for each
+
+
+@register_environment("gymnasium", source="Gymnasium, Farama Foundation")
+class FromGymnasium(BaseEnvironment):
+    """Gymnasium environment with discrete states and actions, such as FrozenLake; needs the extra ``gymnasium``.
+
+    Args:
+        id: Its registered name in Gymnasium, such as "FrozenLake-v1".
+        options: Keyword arguments of its constructor, such as ``{"is_slippery": False}``.
+        episode: Episode length H, in rounds. None: its time limit.
+        reward_range: Lowest and highest reward of a step. None: those of its transition table.
+        use_table: Compute regret from its transition table, if it has one. False if the table is not the whole truth.
+    """
+
+    examples = ({"id": "FrozenLake-v1", "options": {"desc": ["SF", "HG"]}, "episode": 4},)
+
+    def __init__(
+        self,
+        streams: Streams,
+        *,
+        id: str = "FrozenLake-v1",
+        options: Mapping[str, Any] | None = None,
+        episode: int | None = None,
+        reward_range: Sequence[float] | None = None,
+        use_table: bool = True,
+    ) -> None:
+        gymnasium = import_of_extra("gymnasium", "gymnasium")
+        self._copies = [_make(gymnasium, id, options or {}) for _ in range(streams.size)]
+        first = self._copies[0]
+        self._lowest, self._sizes = _grid(gymnasium.spaces, first.observation_space)
+        if not isinstance(first.action_space, gymnasium.spaces.Discrete):
+            raise ValueError(f"needs a Discrete action space, got {_brief(first.action_space)}: discretise it")
+        self._first_action, n_arms = int(first.action_space.start), int(first.action_space.n)
+        self._ended = math.prod(self._sizes)  # the extra state
+        episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps if episode is None else episode
+        if episode is None:
+            raise ValueError("has no time limit: pass the number of rounds in an episode, such as episode=100")
+        self._episode = at_least("episode", episode, 1)
+
+        self._table = None
+        if (table := _table_of(gymnasium, self._copies)) is not None:
+            self._table = TransitionTable(table, self._state_of, self._ended, self._first_action, n_arms)
+        self._range = _reward_range(reward_range, self._table)
+        self._table = self._table if use_table else None
+        self.regret_unknown = self._table is None
+        if self._table is not None:
+            values = self._table.best_values(self._episode)
+            self._gaps = values.max(axis=2, keepdims=True) - values
+            self.best_action = self._best_action
+
+        self._seeds = streams.context
+        self._state, self._next = np.zeros((2, streams.size), dtype=np.int64)
+        self._seen = np.zeros((self._ended + 1, streams.size))
+        self.problem = Problem(
+            n_arms=n_arms,
+            reward_range=self._range,
+            context=Context(n_features=self._ended + 1, per_arm=False, feature_norm=1.0, feature_range=(0.0, 1.0)),
+            episode=self._episode,
+        )
+
+    @staticmethod
+    def resolve(given: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Refuse options that are no dictionary, and an id that imports a module: declarations run no code."""
+        if not isinstance(options := given.get("options"), Mapping | None):
+            raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {_brief(options)}")
+        if isinstance(name := given.get("id"), str) and ":" in name:
+            raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
+        return given
+
+    def observe(self, t: int) -> FloatArray:
+        """The state, as a one-hot vector."""
+        if (t - 1) % self._episode == 0:
+            seeds = self._seeds.integers(t, 2**40).tolist()
+            self._next[:] = [self._state_of(env.reset(seed=s)[0]) for env, s in zip(self._copies, seeds, strict=True)]
+        lane = np.arange(self._state.size)
+        self._seen[self._state, lane] = 0.0
+        self._state[:] = self._next
+        self._seen[self._state, lane] = 1.0
+        return self._seen
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        reward = np.zeros(action.size)
+        for b in np.flatnonzero(self._next != self._ended).tolist():
+            state, arm = int(self._next[b]), int(action[b])
+            observation, paid, terminated, truncated, _ = self._copies[b].step(arm + self._first_action)
+            following = self._ended if terminated or truncated else self._state_of(observation)
+            self._check(state, arm, following, float(paid))
+            self._next[b], reward[b] = following, paid
+        if self._table is None:
+            return Feedback(reward, np.full(action.size, np.nan))
+        return Feedback(reward, self._gaps[(t - 1) % self._episode, self._state, action])
+
+    def _check(self, state: int, arm: int, following: int, reward: float) -> None:
+        """Refuse a step that contradicts what regret, or an agent, relies on."""
+        if not self._range[0] <= reward <= self._range[1]:
+            raise PlayError(f"the reward {reward:g} lies outside {list(self._range)}: pass a wider reward_range")
+        if self._table is not None and not self._table.allows(state, arm, following, reward):
+            raise PlayError(
+                f"action {arm} in state {state} had an outcome that the transition table P does not list, so regret "
+                "would be wrong: pass use_table=False"
+            )
+
+    def _best_action(self, t: int) -> IntArray:
+        best: IntArray = self._gaps[(t - 1) % self._episode, self._state].argmin(axis=1)
+        return best
+
+    def _state_of(self, observation: Any) -> int:
+        """Number of an observation, from 0; its last coordinate varies fastest."""
+        coordinates = [observation] if isinstance(observation, int) else np.ravel(observation).tolist()
+        state = 0
+        for value, lowest, size in zip(coordinates, self._lowest, self._sizes, strict=True):
+            if not 0 <= value - lowest < size:
+                raise PlayError(f"the observation {_brief(observation)} lies outside the observation space")
+            state = state * size + int(value) - lowest
+        return state
+
+
+def _make(gymnasium: Any, name: str, options: Mapping[str, Any]) -> Any:
+    """One copy, without its time limit and without Gymnasium's checker, which warns for each copy."""
+    if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
+        raise ValueError(f"options cannot set {taken[0]}: leave it out; the time limit is the parameter episode")
+    try:
+        return gymnasium.make(name, max_episode_steps=-1, disable_env_checker=True, **options)
+    except gymnasium.error.Error as error:
+        raise ValueError(" ".join(str(error).split())) from None
+
+
+def _grid(spaces: Any, space: Any) -> tuple[list[int], list[int]]:
+    """The lowest value of each coordinate of an observation, and its number of values."""
+    parts = space.spaces if isinstance(space, spaces.Tuple) else [space]
+    if isinstance(space, spaces.MultiDiscrete):
+        lowest, sizes = space.start.ravel().tolist(), space.nvec.ravel().tolist()
+    elif all(isinstance(part, spaces.Discrete) for part in parts):
+        lowest, sizes = [int(part.start) for part in parts], [int(part.n) for part in parts]
+    else:
+        raise ValueError(
+            f"needs a Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got {_brief(space)}: "
+            "register a version with a wrapper that discretises it"
+        )
+    if math.prod(sizes) > _MOST_STATES:
+        raise ValueError(f"has {math.prod(sizes):,} states, but at most {_MOST_STATES:,} fit: use a coarser space")
+    return lowest, sizes
+
+
+def _table_of(gymnasium: Any, copies: Sequence[Any]) -> Any:
+    """The transition table ``P[state][action]``, if there is one and no wrapper that could change its meaning."""
+    first = copies[0].env if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing) else copies[0]
+    table = getattr(first, "P", None)
+    if first is not first.unwrapped or not TransitionTable.is_one(table):
+        return None
+    if any(table != env.unwrapped.P for env in copies[1:]):
+        raise ValueError("draws another transition table each time that it is made, without a seed: fix it in options")
+    return table
+
+
+def _reward_range(given: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
+    """The interval of rewards, with the 0 of an episode that has ended."""
+    if given is None:
+        if table is None:
+            raise ValueError("has no transition table to show the rewards of a step: pass reward_range=[low, high]")
+        given = table.reward_range
+    elif len(given) != 2 or not -math.inf < given[0] <= given[1] < math.inf:
+        raise ValueError(f"reward_range must be two finite numbers [low, high], got {_brief(list(given))}")
+    low, high = min(given[0], 0.0), max(given[1], 0.0)
+    return (low, high) if low < high else (0.0, 1.0)
+
+
+def _brief(value: Any) -> str:
+    return shortened(" ".join(repr(value).split()), 60)

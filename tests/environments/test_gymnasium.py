@@ -1,0 +1,150 @@
+"""Gymnasium's environments as episodic MDPs, against the real package."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+import numpy as np
+import pytest
+
+from bandits import Streams, agent, environment, simulate
+from bandits.errors import PlayError, UsageError
+
+gymnasium = pytest.importorskip("gymnasium")
+spaces = gymnasium.spaces
+
+
+def means(spec, player, horizon, replications=4):
+    log = simulate(spec, agent(player), horizon=horizon, replications=replications, checkpoints=[horizon])
+    return log.to_pandas().mean(numeric_only=True)
+
+
+@pytest.fixture
+def register(monkeypatch):
+    def as_mine(make, **more):
+        spec = gymnasium.envs.registration.EnvSpec("Mine-v0", make, max_episode_steps=3, **more)
+        monkeypatch.setitem(gymnasium.registry, spec.id, spec)
+        return spec.id
+
+    return as_mine
+
+
+def test_an_episode_is_that_of_gymnasium_by_hand_and_then_stays_in_the_last_state():
+    ours, theirs = environment("gymnasium", episode=30).build(Streams(4, 2)), gymnasium.make("FrozenLake-v1")
+    for first in (1, 31):
+        state, _ = theirs.reset(seed=int(Streams(4, 2).context.integers(first, 2**40)[1]))
+        for t in range(first, first + 30):
+            assert ours.observe(t)[:, 1].tolist() == np.eye(17)[state].tolist()
+            reward = 0
+            if state != 16:
+                state, reward, ended, _, _ = theirs.step(t % 3)
+                state = 16 if ended else state
+            assert ours.step(t, np.full(2, t % 3)).reward[1] == reward
+        assert state == 16
+
+
+def test_reward_plus_regret_of_frozen_lake_is_the_optimum_that_gymnasium_states():
+    """Its registration says "optimum = 0.74". The sum of an episode has a standard deviation below 0.5."""
+    lake = environment("gymnasium", id="FrozenLake-v1")
+    oracle, uniform = means(lake, "oracle", 4000, 10), means(lake, "uniform", 4000, 10)
+    assert oracle["regret"] == 0
+    assert oracle["reward"] / 40 == pytest.approx(0.74, abs=0.08)
+    assert (uniform["reward"] + uniform["regret"]) / 40 == pytest.approx(0.74, abs=0.08)
+    assert uniform["reward"] / 40 < 0.05
+
+
+def test_regret_on_the_cliff_is_the_shortfall_from_the_path_of_13_steps():
+    cliff = environment("gymnasium", id="CliffWalking-v1", episode=20)
+    assert means(cliff, "oracle", 40)["reward"] == -26
+    uniform = means(cliff, "uniform", 40)
+    assert uniform["regret"] == -26 - uniform["reward"] > 100
+
+
+@pytest.mark.parametrize("rewards", [[1, 0, 0], [10, -10, 0]])
+def test_a_planner_learns_a_lake_whatever_the_range_of_its_rewards(rewards):
+    options = {"desc": ["SF", "HG"], "is_slippery": False, "reward_schedule": rewards}
+    lake = environment("gymnasium", options=options, episode=2)
+    early, late = (means(lake, "ucbvi_practical", horizon)["regret"] for horizon in (200, 400))
+    assert late - early < 0.05 * 100 * rewards[0]
+
+
+def test_blackjack_has_no_table_and_so_no_regret():
+    blackjack = environment("gymnasium", id="Blackjack-v1", episode=5, reward_range=[-1, 1])
+    assert blackjack.build(Streams(0, 2)).problem.context.n_features == 32 * 11 * 2 + 1
+    last = means(blackjack, "uniform", 500)
+    assert "regret" not in last
+    assert -60 < last["reward"] < -20  # random play loses about 0.4 a hand
+
+
+class Shifted(gymnasium.Env):
+    """Spaces that do not start at 0. The reward is the action."""
+
+    observation_space, action_space = spaces.MultiDiscrete([2, 3], start=[1, -1]), spaces.Discrete(2, start=5)
+
+    def reset(self, *, seed=None, options=None):
+        return np.array([2, 0]), {}
+
+    def step(self, action):
+        return np.array([1, 1]), action, False, False, {}
+
+
+def test_spaces_are_numbered_from_0(register):
+    env = environment("gymnasium", id=register(Shifted), reward_range=[5, 6]).build(Streams(0, 2))
+    assert (env.problem.episode, env.problem.reward_range) == (3, (0, 6))
+    assert env.observe(1).argmax(axis=0).tolist() == [4, 4]
+    assert env.step(1, np.array([0, 1])).reward.tolist() == [5, 6]
+    assert env.observe(2).argmax(axis=0).tolist() == [2, 2]
+
+
+def test_a_table_that_is_not_the_truth_gives_no_regret(register):
+    class Teleporting(type(gymnasium.make("FrozenLake-v1").unwrapped)):
+        def step(self, action):
+            return 10, 0, False, False, {}
+
+    spec = environment("gymnasium", id=register(Teleporting))
+    with pytest.raises(PlayError, match=r"does not list.*use_table=False"):
+        means(spec, "uniform", 6)
+    assert "regret" not in means(spec.with_parameters(use_table=False), "uniform", 6)
+    register(lambda: gymnasium.wrappers.TransformReward(gymnasium.make("FrozenLake-v1"), lambda reward: -reward))
+    assert "regret" not in means(spec.with_parameters(reward_range=[-1, 0]), "uniform", 6)
+
+
+@pytest.mark.parametrize(
+    ("parameters", "says"),
+    [
+        ({"id": "FrozenLak-v1"}, "Did you mean.*FrozenLake"),
+        ({"id": "os:Lake-v1"}, "must not name a module"),
+        ({"id": "CartPole-v1"}, "needs a Discrete or MultiDiscrete observation space.*got Box"),
+        ({"id": "CliffWalking-v1"}, "no time limit.*episode="),
+        ({"id": "Blackjack-v1", "episode": 5}, r"pass reward_range=\[low, high\]"),
+        ({"id": "Blackjack-v1", "episode": 5, "reward_range": [0, 1]}, "reward -1 lies outside"),
+        ({"reward_range": [1, 0]}, "reward_range must be two finite numbers"),
+        ({"episode": 0}, "episode"),
+        ({"options": {"slippery": False}}, "unexpected keyword argument 'slippery'"),
+        ({"options": {"max_episode_steps": 5}}, "the parameter episode"),
+        ({"options": {"map_name": None}}, "another transition table each time"),
+    ],
+)
+def test_what_it_cannot_play_gets_one_line(parameters, says):
+    with pytest.raises((UsageError, PlayError), match=says) as caught:
+        means(environment("gymnasium", **parameters), "uniform", 50)
+    assert "\n" not in str(caught.value)
+    assert len(str(caught.value)) < 400
+
+
+def test_without_the_package_the_extra_is_named(monkeypatch):
+    monkeypatch.setitem(sys.modules, "gymnasium", None)
+    with pytest.raises(UsageError, match=r"needs gymnasium.*pip install.*\[gymnasium\]"):
+        means(environment("gymnasium"), "uniform", 5)
+
+
+def test_neither_the_names_of_the_package_nor_its_list_import_it():
+    code = """
+import sys
+from bandits import external_environment, to_gymnasium, to_pettingzoo
+from bandits.registry import entries
+assert "gymnasium" in [entry.name for entry in entries("environment")]
+assert not {"gymnasium", "pettingzoo"} & set(sys.modules)
+"""
+    subprocess.run([sys.executable, "-c", code], check=True)
