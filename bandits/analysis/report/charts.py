@@ -6,13 +6,14 @@ import math
 from collections.abc import Iterable
 from typing import Any
 
+import numpy as np
 import pandas as pd
 
 from ...numerics.arrays import FloatArray, IntArray
 from ..plots.bands import thinned
 from ..plots.panels import axis_name
 from ..plots.style import line_style
-from ..plots.theory import all_bounds, bound_name, stationary
+from ..plots.theory import all_bounds, bound_name, stationary, upper_name
 from ..results.cells import CellInfo, by_environment
 from ..results.log import Curve, Log
 from ..statistics.comparison import LARGER_IS_BETTER
@@ -57,6 +58,12 @@ def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str
     t = checkpoints[shown]
     curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}
     bounds = all_bounds(cells[0], column)
+    lower = [{"name": bound_name(line, k), "value": compact(line.at(t))} for k, line in enumerate(bounds)]
+    upper = [
+        {"name": upper_name(facts.agent), "value": compact(constant * np.log(t)), "agent": agents.index(facts.agent)}
+        for facts in cells
+        if (constant := facts.upper_bound) is not None
+    ]
     return {
         "name": name,
         "t": t.tolist(),
@@ -65,7 +72,7 @@ def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str
         "log_t": stationary(bound),
         "ratio": cells[0].bound_at(None) > 0,
         "curves": [_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
-        "bounds": [{"name": bound_name(line, k), "value": compact(line.at(t))} for k, line in enumerate(bounds)],
+        "bounds": lower + upper,
     }
 
 

@@ -41,6 +41,9 @@
 
   // What a panel shows
 
+  const boundLook = (bound, k, ink) => bound.agent === undefined // an upper bound belongs to an agent, and has its colour
+    ? { stroke: ink, width: 1.4, dash: BOUND_DASHES[k % 3] } : { stroke: agentColour(bound.agent), width: 1, dash: [12, 3, 2, 3, 2, 3] };
+
   const numbersOf = (panel) => { // rounds, and for each visible agent mean, low, high; bounds last
     const { environment, ratio } = panel;
     const first = ratio ? Math.max(0, environment.t.findIndex((t) => t >= Math.min(FIRST_RATIO, environment.t.at(-1)))) : 0;
@@ -54,14 +57,14 @@
     });
     const t = environment.t.slice(first);
     const bounds = ratio ? [{ name: "the asymptotic bound: ratio 1", value: t.map(() => 1) }]
-      : environment.bounds.map((bound) => ({ name: bound.name, value: bound.value }));
+      : environment.bounds.filter((bound) => bound.agent === undefined || shown.has(bound.agent));
     return { t, curves, bounds };
   };
 
   const heightOf = (panel, numbers) => { // the axis ends above every curve but those that dwarf the others, as in the drawings
     if (state.whole || state.logY || !numbers.curves.length) return { top: Infinity, leaving: [] };
     const last = numbers.curves.map((curve) => curve.mean.at(-1)).sort((a, b) => a - b);
-    const bound = panel.ratio ? 1 : Math.max(0, ...numbers.bounds.map((b) => b.value.at(-1)));
+    const bound = panel.ratio ? 1 : Math.max(0, ...numbers.bounds.filter((b) => b.agent === undefined).map((b) => b.value.at(-1)));
     const at = 0.25 * (last.length - 1), low = Math.floor(at);
     const quartile = last[low] + (at - low) * ((last[low + 1] ?? last[low]) - last[low]);
     const near = Math.max(5 * quartile, 2 * bound);
@@ -108,7 +111,7 @@
     }
     numbers.bounds.forEach((bound, k) => {
       columns.push(fit(bound.value));
-      series.push({ label: bound.name, stroke: colour("--ink"), width: 1.4, dash: BOUND_DASHES[k % 3], points: { show: false } });
+      series.push({ label: bound.name, ...boundLook(bound, k, colour("--ink")), points: { show: false } });
     });
     const lines = { stroke: colour("--line"), width: 1 };
     const axis = { stroke: colour("--faint"), grid: lines, ticks: lines, font: "12px system-ui, sans-serif", labelFont: "12px system-ui, sans-serif", labelSize: 18, labelGap: 0 };
@@ -146,7 +149,7 @@
       name: data.agents[curve.agent].name, colour: agentColour(curve.agent), value: curve.mean[k],
       text: curve.low[k] === null ? number(curve.mean[k]) : `${number(curve.mean[k])} [${number(curve.low[k])}, ${number(curve.high[k])}]`,
     }));
-    for (const bound of panel.numbers.bounds) rows.push({ name: bound.name, colour: colour("--ink"), value: bound.value[k], text: number(bound.value[k]) });
+    for (const bound of panel.numbers.bounds) rows.push({ name: bound.name, colour: boundLook(bound, 0, colour("--ink")).stroke, value: bound.value[k], text: number(bound.value[k]) });
     for (const row of rows) row.away = Math.abs(chart.valToPos(row.value, "y") - chart.cursor.top);
     rows.sort((a, b) => a.away - b.away);
     const near = rows.slice(0, chart.width < 500 ? 5 : 9), nearest = near[0];
@@ -193,7 +196,10 @@
       legends.push({ button, agent });
       row.append(button);
     }
-    environment.bounds.forEach((bound, k) => row.append(make("span", { className: "bound" }, line("currentColor", BOUND_DASHES[k % 3]), bound.name)));
+    environment.bounds.forEach((bound, k) => {
+      const { stroke, dash } = boundLook(bound, k, "currentColor");
+      row.append(make("span", { className: "bound" }, line(stroke, dash), bound.name));
+    });
     const all = make("button", { type: "button", className: "all", textContent: "all" });
     all.addEventListener("click", () => { data.agents.forEach((_, i) => shown.add(i)); refresh(); });
     row.append(all);

@@ -1,0 +1,39 @@
+"""Decentralised multi-agent bandits: group regret against the numbers of learners N and of bandits M.
+
+The reference instance of `collaborative` with K = 48, for N = 12 and 48 and M = 1, 2, 4, 6 and 12. Gossip saves a
+learner the arms outside its sticky set of K M / N, and costs it the other bandits' best arms and the wait for its own.
+So it pays while each bandit has many learners, and loses when few partners share one's bandit. Each gossip agent stands
+beside the same learner without messages; independent Thompson sampling is the control. A few minutes on two cores.
+
+    bandits run collaborative_scaling --out results/scaling
+    bandits plot results/scaling --against environment.n_bandits --log-axes xy
+"""
+
+from bandits import Experiment, agent, environment, register_experiment, run_as_script
+
+EXPERIMENT = register_experiment(
+    Experiment(
+        name="collaborative_scaling",
+        summary="Decentralised multi-agent bandits: where gossip wins and loses, by numbers of learners and bandits.",
+        environments=[
+            environment("collaborative", n_learners=n_learners, n_bandits=n_bandits, n_arms=48)
+            for n_learners in (12, 48)
+            for n_bandits in (1, 2, 4, 6, 12)
+        ],
+        agents=[
+            agent("isolated_ucb"),
+            agent("chawla_context_unaware"),
+            agent("thompson_beta"),
+            agent("imed"),
+            agent("gossip"),
+        ],
+        horizon=16_000,
+        replications=16,
+        seed=2023,
+        checkpoints=60,
+        smoke={"horizon": 100, "replications": 4, "checkpoints": 10},
+    )
+)
+
+if __name__ == "__main__":
+    run_as_script(EXPERIMENT)
