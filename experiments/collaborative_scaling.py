@@ -1,9 +1,10 @@
 """Decentralised multi-agent bandits: group regret against the numbers of learners N and of bandits M.
 
-The reference instance of `collaborative` with K = 48, for N = 12 and 48 and M = 1, 2, 4, 6 and 12. Gossip saves a
-learner the arms outside its sticky set of K M / N, and costs it the other bandits' best arms and the wait for its own.
-So it pays while each bandit has many learners, and loses when few partners share one's bandit. Each gossip agent stands
-beside the same learner without messages; independent Thompson sampling is the control. A few minutes on two cores.
+The reference instance of `collaborative` with K = 48, for N = 12 and 48, and M from 1 to N / 2. Gossip saves a learner
+the arms outside its sticky set of K M / N, and costs it the other bandits' best arms and the wait for its own. So it
+pays while each bandit has many learners, and loses when few partners share one's bandit: the sooner, the less the
+learner alone would waste. Each gossip agent stands beside the same learner without messages; independent Thompson
+sampling is the control. Two minutes on one core.
 
     bandits run collaborative_scaling --out results/scaling
     bandits plot results/scaling --against environment.n_bandits --log-axes xy
@@ -18,14 +19,17 @@ EXPERIMENT = register_experiment(
         environments=[
             environment("collaborative", n_learners=n_learners, n_bandits=n_bandits, n_arms=48)
             for n_learners in (12, 48)
-            for n_bandits in (1, 2, 4, 6, 12)
+            for n_bandits in (1, 2, 4, 6, 12, 24)
+            if n_bandits <= n_learners // 2
         ],
         agents=[
             agent("isolated_ucb"),
             agent("chawla_context_unaware"),
-            agent("thompson_beta"),
+            agent("isolated_ucb", alpha=0.5),
+            agent("chawla_context_unaware", alpha=0.5),
             agent("imed"),
             agent("gossip"),
+            agent("thompson_beta"),
         ],
         horizon=16_000,
         replications=16,

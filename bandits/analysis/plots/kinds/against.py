@@ -18,7 +18,7 @@ from ..bands import at_round, check_band, draw_level, explained, sample
 from ..heights import limit_height
 from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
 from ..style import current, line_style, marker, plain_text
-from ..theory import ONE, all_bounds, bound_line, bound_name, no_ratio
+from ..theory import ONE, all_bounds, bound_line, bound_name, no_ratio, upper_line, upper_name
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -84,6 +84,7 @@ def draw_against(
         )
     curves = list(dict.fromkeys(p.curve for p in points))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
+    bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
     grid = Grid.of(panels, [*curves, *([ONE] if ratio else bounds)])
     when = moment((p.facts for p in points), at) or " at the horizon"
     what, drawn = column.replace("_", " "), {}
@@ -119,6 +120,7 @@ class _Panel:
         curves: Heights of each curve that was drawn.
         theory: Where each bound is highest.
         levels: All heights of the bounds.
+        upper: Where each agent's upper bound is highest.
     """
 
     panel: Any
@@ -131,6 +133,7 @@ class _Panel:
     curves: dict[str, FloatArray] = field(default_factory=dict)
     theory: dict[str, float] = field(default_factory=dict)
     levels: list[float] = field(default_factory=list)
+    upper: dict[str, float] = field(default_factory=dict)
 
     def x(self, point: Point) -> float:
         """Where a value lies: itself, or its number among the words."""
@@ -141,6 +144,7 @@ class _Panel:
         for i, name in enumerate(curves):
             if own := [p for p in self.points if p.curve == name]:
                 self.curves[name] = np.sort(self._curve(i, name, own, band))
+                self._upper_bound(i, name, own)
         if self.ratio:
             self.panel.axhline(1.0, **bound_line(ONE))
         self.theory = {ONE: 1.0} if self.ratio else self._bounds()
@@ -153,10 +157,10 @@ class _Panel:
     def scale(self, log_x: bool, log_y: bool) -> None:
         """Set the axes."""
         if log_y and self.curves and self.heights().max() > 0:
-            self.panel.set_yscale("log")
+            self.panel.set_yscale("log", nonpositive="mask")
             plain_logarithms(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column == "regret":
-            limit_height(self.panel, self.curves, self.theory, least=1.2 if self.ratio else 0.0)
+            limit_height(self.panel, self.curves, self.theory, least=1.2 if self.ratio else 0.0, upper=self.upper)
         self._x_axis(log_x)
 
     def _curve(self, i: int, name: str, own: list[Point], band: str) -> FloatArray:
@@ -171,6 +175,17 @@ class _Panel:
         look |= marker(i) | line_style(i)
         self.panel.errorbar([self.x(p) for p in own], inner, yerr=error, label=plain_text(name), **look)
         return inner
+
+    def _upper_bound(self, i: int, name: str, own: list[Point]) -> None:
+        """Draw the guarantee of the i-th curve, at those of its points that have one."""
+        if self.ratio or self.column != "regret" or own[0].value is None:
+            return
+        own = sorted(own, key=self.x)
+        constants = np.array([p.facts.upper_bound for p in own], dtype=np.float64)  # None becomes NaN
+        if not np.isnan(constants).all():
+            heights = constants * np.log([p.facts.checkpoint(self.at) for p in own])
+            self.panel.plot([self.x(p) for p in own], heights, marker="_", **upper_line(name, i))
+            self.upper[f"upper bound of {name}"] = float(np.nanmax(heights))
 
     def _bounds(self) -> dict[str, float]:
         """Draw every bound, and return where it is highest."""
