@@ -4,7 +4,7 @@ The reference instance of `collaborative` with K = 48, for N = 12 and 48, and M 
 the arms outside its sticky set of K M / N, and costs it the other bandits' best arms and the wait for its own. So it
 pays while each bandit has many learners, and loses when few partners share one's bandit: the sooner, the less the
 learner alone would waste. Each gossip agent stands beside the same learner without messages; independent Thompson
-sampling is the control. Two minutes on one core.
+sampling is the control. A minute on one core.
 
     bandits run collaborative_scaling --out results/scaling
     bandits plot results/scaling --against environment.n_bandits --log-axes xy

@@ -126,7 +126,7 @@ class Gossip(Phased):
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
         """The best arms of the partners' bandits; and any arm can stay in a slot that the own best arm leaves free."""
-        return self._recommended(best), self.n_dynamic - ~(best & sticky).any(axis=1)
+        return self._recommended(best), np.where((best & sticky).any(axis=1), self.n_dynamic, self.n_dynamic - 1)
 
     def _recommended(self, best: BoolArray) -> BoolArray:
         return best if self._bandit is not None else np.broadcast_to(best.any(axis=0), best.shape)

@@ -92,7 +92,7 @@ class Mixer:
     def mix(self, t: int, values: FloatArray) -> FloatArray:
         """Return ``W values`` for float64 of shape (N, ..., B), as a new array; each link carries two messages.
 
-        With a delay, call it once in every round. It returns the values unchanged until the step that is under way
+        With a delay, call it once in each round of a step. It returns the values unchanged until the step
         ends; what a learner adds meanwhile is kept, and mixed in the next step.
         """
         if values.dtype != np.float64:

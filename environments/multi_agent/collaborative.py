@@ -108,8 +108,9 @@ class Collaborative(BaseEnvironment):
         assignment: The bandit of each learner. Default: learner i learns bandit i mod M.
         network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
             or "same_bandit"; a learner asks a uniformly random neighbour. Or an N x N gossip matrix, whose row i has
-            the probabilities with which learner i asks each learner, or zeros if it never asks. Or the name of a file
-            with this matrix. From Python, also a networkx graph whose nodes are the learners 0..N-1.
+            the probabilities with which learner i asks each learner, or zeros if it never asks. Or an adjacency
+            or weight matrix, an undirected edge list, the name of a file with any of these, or a networkx graph on the
+            learners 0..N-1. Each of them also gives ``n_learners``.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
         delay: Message delay: rounds until a message arrives.
@@ -234,6 +235,10 @@ class Collaborative(BaseEnvironment):
         reward = np.empty(arm.shape)
         pay(*self._arms, learners, self._noise, arm, reward, np.empty(arm.shape))
         return reward
+
+    def best_action(self, t: int) -> IntArray:
+        """The best arm of each learner's bandit: int64 (N, B)."""
+        return np.repeat(self.best[self.bandit, None], self._noise.shape[1], axis=1)
 
     def watch(self, agent: Any) -> None:
         """Log from now on which learners hold their bandit's best arm, if the agent says so."""

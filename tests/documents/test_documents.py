@@ -30,7 +30,10 @@ SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "docs/side-observations.md": {
         "bandits run side_observations_quick": "bandits run side_observations_quick --smoke"
     },
-    snippets.ROOT / "docs/multi-agent.md": {"--horizon 64000": "--smoke"},
+    snippets.ROOT / "docs/multi-agent.md": {
+        "--horizon 64000": "--smoke --horizon 60",
+        "bandits run collaborative_scaling": "bandits run collaborative_scaling --smoke --horizon 20",
+    },
     snippets.ROOT / "docs/diffusion.md": {
         # whose networks nobody has to train
         "bandits run psld": "bandits run inverse_problems --smoke --only restore_mixture --replications 2 "
