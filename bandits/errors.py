@@ -21,12 +21,12 @@ Messages say what was wrong (with the value), what was expected, and what to do.
 
 from __future__ import annotations
 
-import difflib
 import linecache
 import re
 import sysconfig
 import traceback
 from collections.abc import Iterable
+from itertools import accumulate, groupby
 from pathlib import Path
 
 __all__ = [
@@ -55,6 +55,10 @@ __all__ = [
 
 class BanditsError(Exception):
     """Base class of all errors that the engine raises on purpose."""
+
+    def __str__(self) -> str:
+        """The message, with only the start of each long list or array in it."""
+        return _abridged(super().__str__())
 
 
 class UsageError(BanditsError):
@@ -128,7 +132,7 @@ class FailureWarning(UserWarning):
 
 def in_one_line(error: BaseException, limit: int = 300) -> str:
     """Type and message of an exception on one line, without the terminal colours that compilers add."""
-    plain = re.sub(r"\x1b\[[0-9;]*m", "", str(error))
+    plain = _abridged(re.sub(r"\x1b\[[0-9;]*m", "", str(error)))
     if _is_from_numba(error):  # between a preamble and a wall of text stands what is wrong
         plain = re.split(r"\n\s*(?:During:|File \"|There are \d+ cand)", plain.replace(_PREAMBLE, ""), maxsplit=1)[0]
     text = " | ".join(line.strip() for line in plain.splitlines() if line.strip())
@@ -193,12 +197,82 @@ def is_library(file: str) -> bool:
     return bool(installed) or file.startswith(("<frozen", "<__array", sysconfig.get_path("stdlib")))
 
 
-def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """Return " Did you mean 'ucb1'?" for the nearest known name, or an empty string. Case is ignored.
+_NUMBER = re.compile(r"(np\.\w+\()?([-+]?(\.?\d[\d.e+-]*|inf|nan)|True|False|None|\.\.\.)\)?")
+_OPENING = {")": "(", "]": "[", "}": "{"}
+_MOST_OF_NUMBERS, _MOST_OF_NAMES, _KEPT = 80, 600, 30  # characters between two brackets
 
-    A name that somebody has begun to type is nearer than one that contains it.
+
+def _abridged(message: str) -> str:
+    """Cut long lists and arrays, as in ``[0.1, 0.2, ... 998 more]``.
+
+    This is done to the finished text, since many messages come from plug-ins and libraries.
     """
-    names, typed = {each.lower(): each for each in known}, name.lower()
-    begun = sorted((each for each in names if len(typed) > 2 and each.startswith(typed)), key=len)
-    nearest = begun or difflib.get_close_matches(typed, list(names), n=1, cutoff=0.5)
-    return f" Did you mean '{names[nearest[0]]}'?" if nearest else ""
+    levels: list[list[str]] = [[""]]  # of each bracket that is open: itself, and then the pieces of text inside it
+    for piece in re.findall(r"[][(){}]|,\s*|\s+|[^][(){},\s]+", message):
+        if piece in _OPENING.values():
+            levels.append([piece])
+        elif levels[-1][0] == _OPENING.get(piece):
+            opening, *inside = levels.pop()
+            levels[-1].append(opening + _start_of(inside, opening) + piece)
+        else:
+            levels[-1].append(piece)
+    return "".join(piece for level in levels for piece in level)
+
+
+def _start_of(pieces: list[str], opening: str) -> str:
+    """The text between two brackets, cut if it is a long list. Names may be choices, so more of them stay."""
+    text = "".join(pieces)
+    if len(text) <= _MOST_OF_NUMBERS:
+        return text
+    is_gap = (lambda piece: piece[0] == ",") if any(piece[0] == "," for piece in pieces) else str.isspace  # as NumPy
+    items = ["".join(item).strip() for gap, item in groupby(pieces, is_gap) if not gap]
+    numeric = all(_NUMBER.fullmatch(item) or item.startswith(("[", "(", "array(")) for item in items)
+    kept = 1 + sum(length <= _KEPT for length in accumulate(len(item) + 2 for item in items))
+    if len(items) <= kept + 1 or not (numeric or (opening != "(" and len(text) > _MOST_OF_NAMES)):
+        return text
+    rest = "..." if any(item.startswith("...") for item in items) else f"... {len(items) - kept} more"
+    return ", ".join([*items[:kept], rest])
+
+
+def did_you_mean(name: str, known: Iterable[str]) -> str:
+    """Return " Did you mean 'ucb1'?" for the `nearest` known name, or an empty string."""
+    meant = nearest(name, known)
+    return "" if meant is None else f" Did you mean '{meant}'?"
+
+
+def nearest(name: str, known: Iterable[str]) -> str | None:
+    """The known name that this one misspells or abbreviates, if there is one. Case and punctuation are ignored.
+
+    Best is a name that it begins, then one with a slip of the keys (two in a long name), then one that has its words.
+    """
+    typed, ranked = _words(name), []
+    letters = "".join(typed)
+    for each in known:
+        words = _words(each if "(" in name else each.partition("(")[0])
+        theirs = "".join(words)
+        length = min(max(len(letters), len(theirs)), len(each.rpartition(".")[2]))  # without "environment."
+        allowed = 2 if length >= 8 else 1 if length >= 3 or set(letters) == set(theirs) else 0
+        if letters == theirs or (len(letters) > 2 and theirs.startswith(letters)):
+            ranked.append((0, len(theirs), each))
+        elif abs(len(letters) - len(theirs)) <= allowed and (slips := _slips(letters, theirs)) <= allowed:
+            ranked.append((slips, abs(len(letters) - len(theirs)), each))
+        elif len(letters) > 2 and all(any(word.startswith(own) for word in words) for own in typed):
+            ranked.append((3, len(theirs), each))
+    return min(ranked)[2] if ranked and letters else None
+
+
+def _words(name: str) -> list[str]:
+    return re.findall(r"[^\W_]+", name.lower())
+
+
+def _slips(a: str, b: str) -> int:
+    """Edit distance: letters left out, added, replaced, or swapped with their neighbour."""
+    before, last = [0], list(range(len(b) + 1))
+    for i in range(len(a)):
+        row = [i + 1]
+        for j in range(len(b)):
+            row.append(min(last[j + 1] + 1, row[j] + 1, last[j] + (a[i] != b[j])))
+            if i and j and (a[i - 1], a[i]) == (b[j], b[j - 1]):
+                row[-1] = min(row[-1], before[j - 1] + 1)
+        before, last = last, row
+    return last[-1]

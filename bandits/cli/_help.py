@@ -6,6 +6,7 @@ from typing import Any
 
 from typer.core import TyperGroup
 
+from ..errors import did_you_mean, nearest
 from .old_spellings import Command
 
 __all__ = ["COMMAND_GROUPS", "OPTION_GROUPS", "GroupedCommand", "GroupedProgram"]
@@ -18,7 +19,8 @@ COMMAND_GROUPS = {
 }
 OPTION_GROUPS = {  # in the order of the help
     "Search": "--budget --metric --goal --by",
-    "Experiment": "--horizon --replications --seed --agents --set --sweep --shuffle-arms --smoke --plugin",
+    "Experiment": "--environment --agents --horizon --replications --seed --set --sweep --shuffle-arms --smoke "
+    "--plugin",
     "Output": "--out --report --json --quiet --verbose",
     "Log": "--checkpoints --every --pulls --per-learner --log",
     "Delayed feedback": "--delay --batch-every --missing --window",
@@ -38,6 +40,12 @@ def _write(formatter: Any, title: str, rows: list[Any]) -> None:
 class GroupedProgram(TyperGroup):
     """The program, whose help lists the commands by `COMMAND_GROUPS`."""
 
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find the command. For an unknown one, typer would suggest whatever shares some letters with it."""
+        if args[0] not in self.commands and not args[0].startswith("-"):
+            ctx.fail(f"No such command '{args[0]}'.{did_you_mean(args[0], self.commands)}")
+        return super().resolve_command(ctx, args)
+
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """Write a section for each group, with the whole first sentence of each command."""
         width = max(map(len, self.commands))
@@ -48,6 +56,17 @@ class GroupedProgram(TyperGroup):
 
 class GroupedCommand(Command):
     """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Read the options. For an unknown one, suggest the `nearest`, and not whatever shares some letters with it."""
+        try:
+            return super().parse_args(ctx, args)
+        except Exception as error:  # its class has no public name
+            if hasattr(error, "possibilities"):
+                flags = [flag for one in self.get_params(ctx) for flag in one.opts if flag.startswith("--")]
+                meant = nearest(getattr(error, "option_name", ""), flags)
+                error.possibilities = [] if meant is None else [meant]
+            raise
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         """Write the arguments, a section for each group, and the options of no group."""

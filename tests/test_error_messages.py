@@ -1,0 +1,66 @@
+"""Messages print no whole array, and suggest only names that are related to what was typed."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from bandits import agent, environment, simulate
+from bandits.errors import BadParameter, UsageError, in_one_line, nearest
+
+KNOWN = ["c", "tie", "sd", "slate_size", "n_arms", "gamma", "delta", "kl_ucb", "ucb1", "epsilon_greedy", "x.gap"]
+MANY = np.linspace(0, 1, 1000)
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    {
+        "cc": "c", "ubc1": "ucb1", "UCB": "ucb1", "KL-UCB": "kl_ucb", "klucb": "kl_ucb", "arms": "n_arms",
+        "eps_greedy": "epsilon_greedy", "epsilon_gredi": "epsilon_greedy", "gama": "gamma", "x.gpa": "x.gap",
+    }.items(),
+)  # fmt: skip
+def test_a_slip_or_an_abbreviation_gets_a_suggestion(typed, meant):
+    assert nearest(typed, KNOWN) == meant
+
+
+@pytest.mark.parametrize("typed", ["step_size", "sigma", "beta", "k", "id", "n_items", "seed", "x.sd", "", "_"])
+def test_another_word_gets_none(typed):
+    assert nearest(typed, KNOWN) is None
+
+
+def test_commands_and_options_are_suggested_alike(bandits):
+    assert "--seed" not in bandits("run", "quickstart", "--size", 3).err
+    assert "--horizon" in bandits("run", "quickstart", "--horizn", 3).err
+    assert "Did you mean" not in bandits("test").err
+    assert "Did you mean 'resume'?" in bandits("resmue").err
+
+
+@pytest.mark.parametrize(
+    "value",
+    [MANY, MANY[:200], MANY.tolist(), tuple(MANY), MANY.reshape(40, 25), MANY.reshape(10, 10, 10).tolist(),
+     [f"arm {i}" for i in range(1000)], dict(enumerate(MANY.tolist()))],
+)  # fmt: skip
+@pytest.mark.parametrize("form", [str, repr])
+def test_a_long_value_is_cut_and_the_remedy_stays(value, form):
+    message = f"got {form(value)}: give one number"
+    for said in (str(BadParameter(message)), in_one_line(ValueError(message))):
+        assert len(said) < 200 and "\n" not in said
+        assert said.endswith(": give one number")
+
+
+def test_the_cut_says_how_much_is_left_out():
+    assert str(BadParameter(f"got {list(range(100, 200))}")) == "got [100, 101, 102, 103, 104, 105, 106, ... 93 more]"
+
+
+@pytest.mark.parametrize(
+    "message",
+    ["got [0.1, 0.2, 0.3] in (0, 1]", f"It has: {[f'metric_{i}' for i in range(20)]}", f"({'a long remark, ' * 60})"],
+)
+def test_short_lists_choices_and_prose_stay(message):
+    assert str(BadParameter(message)) == message
+
+
+def test_a_wrong_parameter_is_not_printed_whole():
+    with pytest.raises(UsageError, match=r"c must be a number, got \[0.0, .* more\]$") as refused:
+        simulate(environment("bernoulli", means=[0.3, 0.6]), agent("ucb1", c=MANY), horizon=5)
+    assert len(str(refused.value)) < 150
