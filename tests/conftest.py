@@ -22,10 +22,13 @@ import snippets
 from bandits import registry
 from bandits.cli import main
 from bandits.io.plugins import files as plugins
+from bandits.numerics._compile_notice import notice
 from bandits.runs import provenance, run
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often
 atexit.register(gc.unfreeze)  # else DuckDB reports what was frozen as leaked
+
+notice.wanted = False  # what a test prints must not depend on what is in the cache
 
 os.environ.setdefault("RAY_worker_niceness", "0")  # else Ray's workers wait for all other tests: the default is 15
 

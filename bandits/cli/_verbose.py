@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import Callable
 from inspect import Parameter, signature
 from typing import Annotated, Any
@@ -10,6 +11,7 @@ from typing import Annotated, Any
 from typer import Context, Option
 
 from .._text.terminal import remark
+from ..numerics._compile_notice import notice
 
 __all__ = ["Verbose", "with_verbose"]
 
@@ -40,7 +42,8 @@ def with_verbose(command: Callable[..., None]) -> Callable[..., None]:
     """Add the option to a command that `for_typer` has made."""
 
     def call(verbose: bool, **values: Any) -> None:
-        command(**values)
+        with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):  # programs may read a pipe
+            command(**values)
 
     own, option = signature(command), Parameter("verbose", Parameter.KEYWORD_ONLY, default=False, annotation=Verbose)
     call.__doc__, call.__annotations__ = command.__doc__, command.__annotations__ | {"verbose": Verbose}

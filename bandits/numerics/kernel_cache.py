@@ -30,6 +30,7 @@ import numba
 import numpy as np
 from numba import types
 
+from ._compile_notice import notice
 from ._numba_internals import optional
 
 __all__ = ["KernelCache", "cache_folder", "fingerprint", "why_not_kept"]
@@ -158,7 +159,9 @@ class KernelCache:
     def load_overload(self, sig: Any, target_context: Any) -> Any:
         """The compiled code for a signature; None where there is none that can be trusted."""
         with optional("caching kernels on disk"):
-            return self._load(sig, target_context)
+            if (code := self._load(sig, target_context)) is not None:
+                return code
+        notice.compiling()
         return None
 
     def save_overload(self, sig: Any, data: Any) -> None:

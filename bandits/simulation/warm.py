@@ -11,8 +11,11 @@ from contextlib import suppress
 import numpy as np
 import pyarrow as pa
 
+from ..numerics._compile_notice import notice
 from ..registry import load_builtin
 from . import job  # noqa: F401 - workers run it
+
+notice.wanted = False  # the run says which cell a worker compiles
 
 with suppress(Exception):  # what is broken is reported where it is needed
     for kind in ("agent", "environment"):
