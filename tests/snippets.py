@@ -3,7 +3,7 @@
 A document is read from top to bottom in one empty folder, as its reader would:
 
 - a ``python`` block runs, in one namespace for the document, unless the paragraph above it ends with a file's name and
-  a colon (... save this as `my_agent.py`:): then it is written to that file, as every ``csv`` and ``yaml`` block is;
+  a colon (... save this as `my_agent.py`:): then it is written to that file, as every block of data is;
 - an ``sh`` block runs line by line; ``bandits ...`` in this process, ``python ...`` in another, and of ``make ...`` it
   is checked that the Makefile has the target;
 - a ``text`` block is what the block above it prints: to stdout, or, where it starts with "error:", to stderr with an
@@ -37,7 +37,7 @@ from bandits.io.plugins import files as plugins
 ROOT = Path(__file__).parents[1]
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 DOCUMENTS += [ROOT / "docs/reference/input-formats.md", ROOT / "docs/reference/log-schema.md"]
-LANGUAGES = {"python", "sh", "text", "csv", "yaml"}
+LANGUAGES = {"python", "sh", "text", "csv", "toml", "yaml"}
 
 
 @dataclass
@@ -66,7 +66,7 @@ def blocks(document: Path) -> list[Block]:
             found[-1].expected = inside
             continue
         name = re.search(r"`([\w.]+)`:$", before)
-        assert name or language not in {"csv", "yaml"}, f"{document.name}:{line}: data without the name of its file"
+        assert name or language in {"python", "sh"}, f"{document.name}:{line}: data without the name of its file"
         assert language != "yaml" or yaml.safe_load(inside)
         found.append(Block(language, inside, line, name[1] if name else None))
     return found

@@ -3,21 +3,50 @@
 from __future__ import annotations
 
 import json
-from dataclasses import fields
+from collections.abc import Sequence
+from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any, NoReturn
 
-from .._text.labels import split
+from .._text.labels import names_in, split
 from ..errors import BadParameter, UsageError
 from ..io.plugins import load_plugin
 from ..neural.experiment import NeuralExperiment
-from ..registry import lookup, registered
+from ..registry import find, lookup, registered
 from ..scheduler.settings import Settings
+from ..simulation._study_file import REPLICATIONS, read_spec, read_study
 from ..simulation.experiment import Experiment
-from .agent_names import choose_agents, choose_trials
+from ..simulation.specs import Spec
+from .agent_names import choose_agents, choose_trials, read_agents
 from .options import Changes, TrialChanges
 
 __all__ = ["adjust", "find_experiment", "parse_assignment", "refuse_for_neural", "with_changes"]
+
+
+def from_options(changes: Changes) -> tuple[Experiment, Changes]:
+    """The experiment that options alone declare, and the options that are still to be applied to it."""
+    needed = {"environment": "'bernoulli(means=[0.3,0.6])'", "agents": "ucb1,imed", "horizon": "1000"}
+    if missing := [f"--{name} {value}" for name, value in needed.items() if getattr(changes, name) in (None, [])]:
+        raise UsageError(
+            f"name an experiment or a file, as in 'bandits run quickstart', or add options such as {' '.join(missing)}"
+        )
+    environments = _environments(changes.environment)
+    declared = Experiment(
+        name=environments[0].name,
+        environments=environments,
+        agents=read_agents([text.removeprefix("+") for text in changes.agents]),
+        **{"replications": REPLICATIONS} | changes.typed("horizon", "replications"),
+    )
+    return declared, replace(changes, environment=[], agents=[], horizon=None, replications=None)
+
+
+def _environments(lists: Sequence[str], own: Sequence[Spec] = ()) -> list[Spec]:
+    """Those of an experiment's own that the lists name by title, label or name, and otherwise new ones."""
+    titles = {spec.title for spec in own}
+    chosen = []
+    for text in names_in(lists, titles):
+        chosen += [spec for spec in own if text in (spec.label, spec.name)] or [read_spec("environment", text)]
+    return chosen
 
 
 def with_changes(
@@ -39,6 +68,8 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
         raise BadParameter(f"--{option} works only with neural experiments; others run on the CPU")
     declared = declared.smoked() if changes.smoke else declared
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
+    if changes.environment:
+        declared = declared.replace(environments=_environments(changes.environment, declared.environments))
     declared = _with_parameters(choose_agents(declared, changes.agents), changes)
     extras = tuple(name for name, wanted in (("pulls", changes.pulls), ("learners", changes.per_learner)) if wanted)
     declared = declared.replace(extras=extras) if extras else declared
@@ -108,7 +139,11 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
     """
     if Path(name, "run.json").is_file():
         raise UsageError(f"{name} is a run: 'bandits resume {name}' continues it, 'bandits show {name}' prints it")
+    if name.lower().endswith(".toml"):
+        return read_study(Path(name))
     if not name.endswith(".py"):
+        if Path(name).suffix and Path(name).is_file() and find("experiment", name) is None:
+            raise UsageError(f"{name} is neither a .toml nor a .py file: declare the experiment in one of these")
         experiment: Experiment | NeuralExperiment = lookup("experiment", name).target
         return experiment
     module = load_plugin(name)

@@ -173,6 +173,14 @@ class Changes(TrialChanges):
     window: Annotated[
         int | None, Option(help="For conversions: after this many rounds, a play without a reward counts as 0.")
     ] = None
+    environment: Annotated[
+        list[str],
+        Option(
+            metavar="NAME,...",
+            help="Play on these environments, such as 'bernoulli(means=[0.3,0.6])'. With --agents and --horizon, "
+            "no experiment is needed.",
+        ),
+    ] = field(default_factory=list)
 
     def typed(self, *names: str) -> dict[str, Any]:
         """The values of those of these options that were typed."""

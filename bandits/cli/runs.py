@@ -75,7 +75,14 @@ class Moved:
 
 def run(
     experiment: Annotated[
-        str, Argument(metavar="NAME|FILE.py", parser=path, help="Name of an experiment, or a Python file with one.")
+        str | None,
+        Argument(
+            default_factory=lambda: None,
+            show_default=False,
+            metavar="NAME|FILE",
+            parser=path,
+            help="Name of an experiment, or a TOML or Python file with one.",
+        ),
     ],
     changes: Changes,
     stopping: Stopping,
@@ -96,13 +103,16 @@ def run(
     """Run an experiment and print its table.
 
     Example: bandits run quickstart --smoke --set ucb1.c=1.0 --agents +my_agent --plugin my_agent.py
+
+    Example: bandits run --environment 'bernoulli(means=[0.3,0.6])' --agents ucb1,imed --horizon 1000
     """
     from ..runs import start
-    from .experiments import find_experiment, refuse_for_neural, with_changes
+    from .experiments import find_experiment, from_options, refuse_for_neural, with_changes
     from .run_end import conclude, say_left_out
 
     settings = execution.settings()
-    declared, remarks = with_changes(find_experiment(experiment), changes, settings)
+    found, left = from_options(changes) if experiment is None else (find_experiment(experiment), changes)
+    declared, remarks = with_changes(found, left, settings)
     for line in remarks:
         remark(line)
     stopping.check(declared)

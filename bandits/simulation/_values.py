@@ -94,13 +94,17 @@ def read_call(text: str) -> tuple[str, dict[str, Any]]:
         match ast.parse(text, mode="eval").body:
             case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
                 return name, {str(key.arg): _literal(key.value) for key in keywords}
-    except SyntaxError:
+    except (SyntaxError, TypeError, RecursionError, MemoryError):  # the last two: nested too deeply
         pass
     raise ValueError(text)
 
 
 def _literal(value: ast.expr) -> Any:
     """A number, a list and the like; a word, or a name with its own parameters, may stand without quotes."""
+    if isinstance(value, ast.List):
+        return [_literal(item) for item in value.elts]
+    if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
+        return json.loads(value.id)
     if isinstance(value, ast.Name | ast.Call):
         read_call(text := ast.unparse(value))
         return text

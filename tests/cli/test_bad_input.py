@@ -73,7 +73,7 @@ WRONG = {
     "no pattern": (["show", "a**"], "no run folder matches a**"),
     "long pattern": (["show", "*" * 300], "no run folder matches ***"),
     "empty variable": (["show", ""], "the name is empty"),
-    "no value": (["run"], "Missing argument 'NAME|FILE.py'"),
+    "no value": (["verify"], "Missing argument 'RUN'"),
     "unknown command": (["rnu"], "'bandits --help' lists what you can use"),
     "unknown list": (["list", "arms"], "cannot list 'arms': expected agents, environments"),
     "unknown workload": (["bench", "--only", "W9"], "there is no workload 'W9'"),
