@@ -17,11 +17,12 @@ import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import product
+from itertools import groupby, product
 from typing import TYPE_CHECKING, Any
 
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
 from ..protocol import method
+from ..registry import lookup
 from ._unbatched import build_batched
 from .blocks import block_of
 from .cell import Cell, LeftOut
@@ -270,8 +271,15 @@ class Experiment:
                 )
 
     def cells(self) -> list[Cell]:
-        """Return every (environment, agent) pair that can be played."""
-        return self.plan()[0]
+        """Return every (environment, agent) pair that can be played.
+
+        In a multi-agent environment, independent copies of single-learner agents follow the multi-agent algorithms:
+        version 0.2.0 left them out, and its programs index this list. Logs and tables keep the declared order.
+        """
+        cells: list[Cell] = []
+        for _, together in groupby(self.plan()[0], key=lambda cell: cell.environment):
+            cells += sorted(together, key=lambda cell: not lookup("agent", cell.agent.name).abilities.plays_population)
+        return cells
 
     @property
     def stream_version(self) -> int:
