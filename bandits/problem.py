@@ -131,6 +131,9 @@ class Rewards:
         noise_sd: Standard deviation of each arm's Gaussian reward noise, given the context, shape (K,); None if rewards
             are not Gaussian or the noise is unknown.
         reward_range: Interval that contains every reward; None if rewards are unbounded.
+        family: The exponential family of all arms' rewards, if it is "exponential", "gamma", "poisson" or "pareto";
+            else None. Gaussian rewards have ``noise_sd`` instead, and Bernoulli ones ``reward_range``.
+        family_parameter: What the arms of that family share: the shape of gamma rewards, the minimum of Pareto ones.
         observation_sd: Noise matrix of side observations (the weighted feedback graph), shape (K, K). Playing the arm
             of the row reveals the arm of the column with Gaussian noise of this standard deviation; infinity means that
             it is not observed. Bernoulli observations have 1/2, with which they are sub-Gaussian. None if only rewards
@@ -143,6 +146,8 @@ class Rewards:
     feedback: str = "reward"
     noise_sd: FloatArray | None = None
     reward_range: tuple[float, float] | None = None
+    family: str | None = None
+    family_parameter: float | None = None
     observation_sd: FloatArray | None = None
     budgets: FloatArray | None = None
 
@@ -199,7 +204,7 @@ class Problem(Truth, Population, Rewards, Arms):
 
     - `Arms`: ``arm_values``, ``arm_groups``, ``box``, ``absent``, ``n_options``, ``n_places``, ``lists``, ``looks``,
       ``prices``.
-    - `Rewards`: ``feedback``, ``observation_sd``, ``budgets``.
+    - `Rewards`: ``feedback``, ``family``, ``family_parameter``, ``observation_sd``, ``budgets``.
     - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 

@@ -36,6 +36,11 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as in background jobs o
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
+def pytest_configure(config):
+    """Many tests play ucb1 on problems that state no scale; test_any_rewards tests the warning."""
+    config.addinivalue_line("filterwarnings", "ignore:.* assumes that rewards have the scale 1")
+
+
 def pytest_collection_finish():
     """Hypothesis makes a generator on first use, and refuses one whose owner it cannot find among frozen objects."""
     with suppress(ImportError):  # the tests of other Pythons do without

@@ -30,7 +30,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
 from .._policy import Tie
-from ..stochastic._rewards import NoiseLevel, reward_scale
+from ..stochastic._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
 from ._linear import LinearPolicy, parameter_length
 
 __all__ = ["LinUCB", "LinUCBDisjoint"]
@@ -71,6 +71,7 @@ class LinUCB(LinearPolicy):
 
     def _scale(self, problem: Problem) -> float:
         """The scale of the rewards, where it is not learnt."""
+        warn_of_unknown_scale(problem, self, "pass alpha=")
         scale = float(reward_scale(problem, None).max())
         if problem.reward_range is not None:
             return scale

@@ -44,7 +44,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 
 from ._index import IndexPolicy, Tie, add_reward
-from ._rewards import need_unit_interval, reward_scale
+from ._rewards import need_unit_interval, reward_scale, warn_of_unknown_scale
 
 __all__ = ["FormulaPolicy", "index_policy"]
 
@@ -187,6 +187,8 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
         if unit_interval:
             need_unit_interval(problem)
         FormulaPolicy.__init__(self, problem, streams, tie, {n: given.get(n, p.default) for n, p in own.items()})
+        if "scale" in self._asks:
+            warn_of_unknown_scale(problem, self, "declare the problem's reward_range or noise_sd")
         self._unplayed = 0 if unplayed else 1
 
     first = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]

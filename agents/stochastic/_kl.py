@@ -4,8 +4,8 @@ The *evidence* that arm a is not the best is
 
     pulls[a] * kl(mean[a], max of the means)
 
-with the Bernoulli divergence for rewards in [0, 1], and with (p - q)^2 / (2 sd^2) for Gaussian ones. Expanding the
-Bernoulli divergence leaves two logarithms per replication, not two per arm:
+with the Bernoulli divergence for rewards in [0, 1], with (p - q)^2 / (2 sd^2) for Gaussian ones, or with that of one of
+`_families`. Expanding the Bernoulli divergence leaves two logarithms per replication, not two per arm:
 
     kl(p, q) = p log p + (1 - p) log(1 - p)  -  p log q - (1 - p) log(1 - q)
 
@@ -19,6 +19,7 @@ import numpy as np
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.protocol import FloatArray, IntArray, Problem
 
+from ._families import family_evidence, family_of
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["Evidence", "log_above", "negative_entropy", "safe_log"]
@@ -94,31 +95,38 @@ def refresh_entropy(entropy: FloatArray, mean: FloatArray, action: IntArray, lan
 
 
 class Evidence:
-    """Evidence against each arm, for either family of rewards.
+    """Evidence against each arm, for any known family of rewards.
 
     Args:
         problem: What the agent may know.
         size: Number of replications B.
 
     Raises:
-        UnsupportedProblem: Rewards are neither in [0, 1] nor Gaussian of known noise.
+        UnsupportedProblem: Rewards are not in [0, 1], Gaussian of known noise, or of a known family.
     """
 
     def __init__(self, problem: Problem, size: int) -> None:
-        sd = noise_or_unit_interval(problem)
+        self._family = family_of(problem)
+        sd = None if self._family else noise_or_unit_interval(problem)
         self._precision = None if sd is None else 0.5 / np.maximum(sd * sd, 1e-150)
         self.entropy = np.zeros((problem.n_arms, size))
         self._best, self._log_best, self._log_rest = np.empty(size), np.empty(size), np.empty(size)
 
+    def statistic(self, reward: FloatArray) -> FloatArray:
+        """What the means average: the sufficient statistic of rewards (n,)."""
+        return reward if self._family is None else self._family.statistic(reward)
+
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:
         """Absorb the new mean of the arm that was played."""
-        if self._precision is None:
+        if self._precision is None and self._family is None:
             refresh_entropy(self.entropy, mean, action, lanes)
 
     def against(self, mean: FloatArray, pulls: FloatArray, out: FloatArray) -> None:
         """Write ``pulls * kl(mean, max mean)`` into ``out``, shape (K, B); 0 for an arm that was never played."""
         best_means(mean, pulls, self._best)
-        if self._precision is None:
+        if self._family is not None:
+            family_evidence(mean, pulls, self._family.shape, self._best, out)
+        elif self._precision is None:
             bernoulli_evidence(mean, pulls, self.entropy, self._best, self._log_best, self._log_rest, out)
         else:
             gaussian_evidence(mean, pulls, self._precision, self._best, out)

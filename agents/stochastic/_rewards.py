@@ -6,6 +6,8 @@ its width. Agents that have a model of the rewards need the level of their noise
 
 from __future__ import annotations
 
+import warnings
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -22,7 +24,24 @@ __all__ = [
     "reward_interval",
     "reward_scale",
     "twice_sub_gaussian",
+    "unsuitable",
+    "warn_of_unknown_scale",
 ]
+
+
+def unsuitable(problem: Problem, needs: str, remedy: str = "") -> UnsupportedProblem:
+    """The refusal of rewards that are not what an agent needs, with a remedy of its own, and agents that suit them."""
+    return UnsupportedProblem(f"needs {needs}, got {_rewards(problem)}: {_ways(problem, remedy)}")
+
+
+def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
+    """Warn if the problem gives no scale to an agent that then takes 1, as released versions did."""
+    if problem.noise_sd is None and problem.reward_range is None:
+        warnings.warn(
+            f"{type(agent).__name__} assumes that rewards have the scale 1, got {_rewards(problem)}, and may explore "
+            f"far too little or too much: {_ways(problem, remedy)}",
+            stacklevel=1,
+        )
 
 
 def reward_interval(problem: Problem) -> tuple[float, float]:
@@ -32,7 +51,7 @@ def reward_interval(problem: Problem) -> tuple[float, float]:
         UnsupportedProblem: They are unbounded.
     """
     if problem.reward_range is None:
-        raise UnsupportedProblem(f"needs bounded rewards, got {_rewards(problem)}: use ucb1 or kl_ucb")
+        raise unsuitable(problem, "bounded rewards")
     return problem.reward_range
 
 
@@ -44,7 +63,7 @@ def need_unit_interval(problem: Problem) -> None:
     """
     low, high = reward_interval(problem)
     if low < 0.0 or high > 1.0:
-        raise UnsupportedProblem(f"needs rewards in [0, 1], got [{low:g}, {high:g}]: rescale them")
+        raise UnsupportedProblem(f"needs rewards in [0, 1], got [{low:g}, {high:g}]: {_ways(problem, 'rescale them')}")
 
 
 def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
@@ -57,19 +76,23 @@ def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
         return problem.noise_sd
     if problem.reward_range == (0.0, 1.0):
         return None
-    raise UnsupportedProblem(
-        f"needs rewards in [0, 1] or Gaussian rewards of known noise, got {_rewards(problem)}: "
-        f"rescale them, or use ucb1"
+    raise unsuitable(
+        problem, "rewards in [0, 1] or Gaussian rewards of known noise", "rescale them" if problem.reward_range else ""
     )
 
 
-def reward_scale(problem: Problem, scale: float | None) -> FloatArray:
-    """Scale of each arm's rewards, shape (K,): as given, else the noise level, else the interval's width, else 1."""
+def reward_scale(problem: Problem, scale: float | None, agent: object = None) -> FloatArray:
+    """Scale of each arm's rewards, shape (K,): as given, else the noise level, else the interval's width, else 1.
+
+    The last is a guess, of which the user of ``agent`` is warned.
+    """
     check_positive("scale", scale)
     if scale is not None:
         return np.full(problem.n_arms, float(scale))
     if problem.noise_sd is not None:
         return problem.noise_sd
+    if agent is not None:
+        warn_of_unknown_scale(problem, agent)
     low, high = problem.reward_range or (0.0, 1.0)
     return np.full(problem.n_arms, high - low)
 
@@ -85,7 +108,7 @@ def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
     if problem.noise_sd is not None:
         return np.asarray(problem.noise_sd, dtype=np.float64)
     if problem.reward_range is None:
-        raise UnsupportedProblem("needs Gaussian or bounded rewards, got an unknown scale: pass scale=")
+        raise unsuitable(problem, "Gaussian or bounded rewards", "pass scale=")
     low, high = problem.reward_range
     return np.full(problem.n_arms, 0.5 * (high - low))
 
@@ -151,4 +174,26 @@ class NoiseLevel:
 def _rewards(problem: Problem) -> str:
     if problem.reward_range is not None:
         return "rewards in [{:g}, {:g}]".format(*problem.reward_range)
-    return "unbounded rewards" if problem.noise_sd is None else "Gaussian rewards"
+    if problem.family is not None:
+        return f"{problem.family.title() if problem.family in ('poisson', 'pareto') else problem.family} rewards"
+    return "rewards of unknown range" if problem.noise_sd is None else "Gaussian rewards"
+
+
+def _ways(problem: Problem, remedy: str) -> str:
+    """The remedy, if any, or else other agents; those ignore contexts, so there they are the last resort."""
+    if remedy and problem.context is not None:
+        return remedy
+    return f"{remedy}{', or ' * bool(remedy)}use {_suitable(problem)}"
+
+
+def _suitable(problem: Problem) -> str:
+    """Agents that need to know no more of the rewards than the problem says."""
+    if problem.family is not None:
+        return "imed, kl_ucb or thompson_jeffreys"
+    if problem.noise_sd is not None:
+        return "imed, kl_ucb or thompson_gaussian"
+    if problem.reward_range == (0.0, 1.0):
+        return "imed, kl_ucb or thompson_beta"
+    if problem.absent is not None or problem.n_places is not None:  # which rb_sda cannot play
+        return "epsilon_greedy" if problem.reward_range is None else "ucb_v"
+    return "rb_sda" if problem.reward_range is None else "rb_sda or ucb_v"

@@ -26,9 +26,11 @@ from bandits.registry import register_agent
 
 from .._checks import check_positive
 from ._index import IndexPolicy
-from ._rewards import noise_scale
+from ._rewards import noise_scale, warn_of_unknown_scale
 
 __all__ = ["BoltzmannGumbel", "Softmax"]
+
+_TEMPERATURE = 0.1  # for means between 0 and 1
 
 
 @kernel
@@ -48,8 +50,10 @@ class Softmax(IndexPolicy):
             reward: the default suits means between 0 and 1.
     """
 
-    def __init__(self, problem: Problem, streams: Streams, *, temperature: float = 0.1) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, temperature: float = _TEMPERATURE) -> None:
         check_positive("temperature", temperature)
+        if temperature == _TEMPERATURE:
+            warn_of_unknown_scale(problem, self, "pass another temperature=")
         super().__init__(problem, streams)
         self._stream, self._width = streams.agent, np.full_like(self.mean, temperature)
 

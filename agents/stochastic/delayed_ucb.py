@@ -114,7 +114,7 @@ class DelayedUCB(IndexPolicy):
     ) -> None:
         check_positive("c", c, "with c <= 0 UCB never explores")
         super().__init__(problem, streams, tie)
-        self.c, self.scale = c, reward_scale(problem, scale)
+        self.c, self.scale = c, reward_scale(problem, scale, self)
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
         self._unplayed = 0  # the index itself puts them first
 

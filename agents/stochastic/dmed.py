@@ -90,7 +90,7 @@ class DMED:
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        update_means(self.mean, self.pulls, self.reward_sum, action, feedback.reward)
+        update_means(self.mean, self.pulls, self.reward_sum, action, self.evidence.statistic(feedback.reward))
         self.evidence.refresh(self.mean, action)
         strike(self.waiting, self.log_pulls, self.pulls, self._plus, action)
         self.evidence.against(self.mean, self.pulls, self._against)

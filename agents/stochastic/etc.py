@@ -27,6 +27,7 @@ from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_positive, known_horizon
 from ._index import IndexPolicy, Tie
+from ._rewards import warn_of_unknown_scale
 
 __all__ = ["ETC"]
 
@@ -68,6 +69,7 @@ class ETC(IndexPolicy):
         super().__init__(problem, streams, tie)
         if m is None:
             horizon = known_horizon(problem, "to choose m", "pass m=")
+            warn_of_unknown_scale(problem, self, "pass m=")
             m = rounds_per_arm(horizon, problem.n_arms, sub_gaussian(problem), gap)
         self.m = m
         self.committed = np.full(streams.size, -1)

@@ -6,7 +6,7 @@ Plays the arm with the smallest index
 
 For Bernoulli rewards the regret matches the Lai-Robbins bound, with a finite-time bound of the form
 ``sum of gap / kl * log T + O(1)`` ([1], Theorem 3). The index uses no horizon, round or tuning. With Gaussian rewards
-of known noise it takes their divergence; [1] does not treat them.
+of known noise, and exponential, gamma, Poisson or Pareto ones, it takes their divergence; [1] does not treat them.
 
 Differences from [1]: for non-binary rewards in [0, 1] it takes the Bernoulli divergence, which is smaller than the
 infimum over all distributions that [1] uses; the policy stays consistent but explores more.
@@ -62,6 +62,6 @@ class IMED(IndexPolicy):
         negate_sum(out, self.log_pulls)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        super().learn_each(t, action, reward, lanes)
+        super().learn_each(t, action, self.evidence.statistic(reward), lanes)
         self.evidence.refresh(self.mean, action, lanes)
         refresh_log(self.log_pulls, self.pulls, action, lanes)

@@ -11,6 +11,7 @@ Plays the arm with the largest index: the largest q that the observations leave 
 kl is the Bernoulli divergence for rewards in [0, 1] (valid for non-binary ones too), and (p - q)^2 / (2 sd^2) for
 Gaussian rewards, where the index is ``mean + sd sqrt(2 budget / pulls)``. The regret matches the Lai-Robbins bound
 for Bernoulli rewards ([1], Theorem 2), and that of KL-UCB++ is of order sqrt(K T) besides ([2], Theorem 1).
+Exponential, gamma, Poisson and Pareto rewards have their own divergence: see `_families`.
 
 `_leader` says how the largest Bernoulli index is found without computing all of them. An index is above a mark m as
 long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. It is a concave function of the budget.
@@ -34,6 +35,7 @@ from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
+from ._families import family_indices, family_of
 from ._index import IndexPolicy, Tie
 from ._kl import log_above, negative_entropy
 from ._leader import MARGIN, Leaders, kernels_of, nothing_known
@@ -219,10 +221,13 @@ class KLUCB(IndexPolicy):
         check_at_least("c", c, 0, "0 is the usual choice")
         super().__init__(problem, streams, tie)
         self.c = c
-        self.sd = noise_or_unit_interval(problem)
+        self._family = family_of(problem)
+        self.sd = None if self._family else noise_or_unit_interval(problem)
         self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
         self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
-        if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
+        if self._family:
+            self._needs_every_index = True
+        elif self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
             self._needs_every_index = False
 
     def base(self, t: int) -> float:
@@ -231,7 +236,9 @@ class KLUCB(IndexPolicy):
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index."""
-        if self.sd is None:
+        if self._family:
+            family_indices(self.mean, self.pulls, self.offset, self.base(t), self._family.shape, out)
+        elif self.sd is None:
             bernoulli_indices(self.mean, self.pulls, self.offset, self.base(t), out)
         else:
             gaussian_indices(self.mean, self.pulls, self.offset, self.base(t), self.sd, out)
@@ -246,7 +253,7 @@ class KLUCB(IndexPolicy):
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if self.sd is not None or self._needs_every_index:
-            super().learn_each(t, action, reward, lanes)
+            super().learn_each(t, action, self._family.statistic(reward) if self._family else reward, lanes)
         else:
             _learn(*self._leaders.state(self), self._action, 0, t, action, reward, lanes)
         self.refresh_offset(action, lanes)

@@ -131,7 +131,7 @@ class UCB1(IndexPolicy):
     ) -> None:
         check_positive("c", c, "with c <= 0 UCB1 never explores")
         super().__init__(problem, streams, tie)
-        self.c, self.scale = c, reward_scale(problem, scale)
+        self.c, self.scale = c, reward_scale(problem, scale, self)
         self.width = zeros(self.mean.shape)  # 1 / sqrt(pulls), renewed only where an arm was played
         self._inverse_roots = inverse_roots(1024)
 

@@ -56,6 +56,7 @@ EXTREMES = [
     environment("preferred_episodes", transitions=[[[1.0]]], rewards=[[0.5]], episode=2),
     environment("bernoulli", means=[0.5]),
     environment("gaussian", means=[0.5]),
+    environment("arms", family="poisson", means=[1e-9]),
     environment("bernoulli", means=MANY),
     environment("gaussian", means=MANY),
     environment("bernoulli", means=[0.0, 1.0, 1.0]),

@@ -56,8 +56,8 @@ def pays_its_mean(spec: Spec) -> bool:
 
 def has_plan(spec: Spec) -> bool:
     """Regret is measured against a plan for many rounds or players, and single numbers can be below 0."""
-    problem = build(spec).problem
-    return problem.budgets is not None or collide(problem)
+    env = build(spec)
+    return env.problem.budgets is not None or collide(env.problem) or not getattr(env, "regret_is_gap", True)
 
 
 def shows_others(spec: Spec) -> bool:

@@ -26,6 +26,8 @@ def check_whole(name: str, value: Any, least: int) -> None:
 def check_reward(problem: Problem, reward: Any) -> None:
     """Refuse what is no number in the problem's range; of a list, that is the range of one place, and any will do."""
     low, high = problem.reward_range if problem.reward_range and problem.n_places is None else (-math.inf, math.inf)
+    if problem.family is not None:
+        low = max(low, (problem.family == "pareto" and problem.family_parameter) or 0.0)
     number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
     if not number or not low <= reward <= high:
         raise BadParameter(f"reward must be a number in [{low:g}, {high:g}], got {reward!r}")

@@ -24,6 +24,8 @@ _FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists
 def described(problem: Problem) -> dict[str, Any]:
     """The problem as plain data, with the features of one replication."""
     facts = {name: plain(getattr(problem, name)) for name in _FIELDS}
+    if problem.family is not None:
+        facts |= {"family": problem.family, "family_parameter": plain(problem.family_parameter)}
     if problem.context is None:
         return facts
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}

@@ -27,6 +27,7 @@ ENVIRONMENTS = [
     environment("assortment", attraction=[0.6, 0.5, 0.4], n_places=2),
     environment("budget", budget=40, means=[0.6, 0.5], costs=[0.9, 0.5]),
     environment("labels", side=8),
+    environment("arms", family="poisson", means=[2, 1]),
 ]
 AGENTS = [entry for entry in entries("agent") if entry.origin.startswith("bandits.")]
 

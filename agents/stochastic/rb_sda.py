@@ -1,0 +1,143 @@
+"""RB-SDA, the random-block sub-sampling duelling algorithm (Baudry, Kaufmann and Maillard, 2020).
+
+It plays in phases. The leader is the arm with the most pulls. Every arm with fewer pulls, n, challenges it: it wins if
+its mean is at least that of a random block of n consecutive rewards of the leader. A phase plays each winner once, or
+else the leader. With forced exploration, an arm with fewer than ``sqrt(log(phase))`` pulls wins anyway.
+
+It needs no family, range or scale of the rewards. Its regret matches the Lai-Robbins bound in every one-parameter
+exponential family; for Bernoulli, Gaussian and Poisson arms also without forced exploration ([1]; cited from memory).
+It keeps every reward: up to 32 bytes per round and replication.
+
+Differences from the code of [1]: the winners of a phase play in the order of the arms, the leader's last block can be
+drawn too, and of leaders with equal pulls and means the first counts.
+
+References:
+    [1] Baudry, Kaufmann and Maillard, "Sub-sampling for Efficient Non-Parametric Bandit Exploration", NeurIPS 2020.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from bandits.numerics.arrays import zeros
+from bandits.numerics.kernels import argmax, inline, kernel, log
+from bandits.numerics.philox import Key, uniform_at
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+__all__ = ["RBSDA"]
+
+
+@inline
+def _page(n: int) -> int:
+    """``floor(log2(n))``: an arm's page p holds its sums after 2^p to 2^(p + 1) - 1 rewards."""
+    return int(np.float64(n).view(np.int64) >> 52) - 1023
+
+
+@inline
+def _sum_of(n: int, sums: FloatArray, pages: IntArray, a: int, b: int) -> float:
+    """Sum of the first n rewards of arm a in lane b."""
+    return sums[pages[_page(n), a, b] + n - (1 << _page(n)), b] if n > 0 else 0.0
+
+
+@inline
+def _duel(
+    pulls: IntArray, total: FloatArray, sums: FloatArray, pages: IntArray, waiting: FloatArray,
+    key: Key, phase: int, forced: bool, b: int,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Mark the arms that lane b plays in this phase as waiting."""
+    leader = 0
+    for k in range(1, len(pulls)):
+        if pulls[k, b] > pulls[leader, b] or (pulls[k, b] == pulls[leader, b] and total[k, b] > total[leader, b]):
+            leader = k
+    least, challenged = np.sqrt(log(phase)) if forced else 0.0, False
+    for k in range(len(pulls)):
+        n = pulls[k, b]
+        if n < pulls[leader, b]:
+            start = int(uniform_at(key, b, phase, k) * (pulls[leader, b] - n + 1))
+            before, after = _sum_of(start, sums, pages, leader, b), _sum_of(start + n, sums, pages, leader, b)
+            rounding = 1e-15 * n * (abs(before) + abs(after))  # so that equal rewards tie
+            if n < least or total[k, b] >= after - before - rounding:
+                waiting[k, b], challenged = 1.0, True
+    waiting[leader, b] = 0.0 if challenged else 1.0
+
+
+@kernel
+def _learn(
+    pulls: IntArray, total: FloatArray, sums: FloatArray, pages: IntArray, used: IntArray,
+    waiting: FloatArray, phase: IntArray, key: Key, forced: bool,
+    action: IntArray, reward: FloatArray, lanes: IntArray, first: int,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Absorb the rewards from ``first`` on. Return the first for which ``sums`` has no room, or their number."""
+    for i in range(first, action.size):
+        a, b = action[i], lanes[i]
+        n = pulls[a, b] + 1
+        page = _page(n)
+        if n == 1 << page:
+            if used[b] + n > len(sums):
+                return i
+            pages[page, a, b] = used[b]
+            used[b] += n
+        pulls[a, b], waiting[a, b] = n, 0.0
+        total[a, b] += reward[i]
+        sums[pages[page, a, b] + n - (1 << page), b] = total[a, b]
+        left = 0.0
+        for k in range(len(pulls)):
+            left += waiting[k, b]
+        if left == 0.0:
+            phase[b] += 1
+            _duel(pulls, total, sums, pages, waiting, key, phase[b], forced, b)
+    return action.size
+
+
+@register_agent("rb_sda", source="Baudry et al. (2020), Alg. 1")
+class RBSDA:
+    """RB-SDA: non-parametric exploration by sub-sampling duels, for rewards of any distribution and scale.
+
+    Args:
+        forced: Forced exploration: play an arm that has fewer than ``sqrt(log(phase))`` pulls.
+
+    Attributes:
+        pulls, reward_sum: Number and sum of each arm's rewards, (K, B).
+        sums: The sum of an arm's rewards after each of them, in pages that double in length, (n, B).
+        pages, used: First row of each page in ``sums``, (32, K, B), and the rows that pages take, (B,).
+        waiting: 1 for the arms that the current phase has yet to play, else 0, (K, B).
+        phase: Number of the current phase, (B,).
+    """
+
+    ignores_context = True
+    remembers = ()
+
+    def __init__(self, problem: Problem, streams: Streams, *, forced: bool = True) -> None:
+        shape, size = (problem.n_arms, streams.size), streams.size
+        self.pulls, self.reward_sum = zeros(shape, np.int64), zeros(shape)
+        self.sums, self.pages, self.used = zeros((64, size)), zeros((32, *shape), np.int64), zeros(size, np.int64)
+        self.waiting, self.phase = np.ones(shape), np.ones(size, dtype=np.int64)
+        self._stream, self._forced, self._lanes = streams.agent, forced, np.arange(size)
+        self._action, self._best = zeros(size, np.int64), zeros(size)
+
+    @staticmethod
+    def state_size(problem: Problem) -> int:
+        """The pages, and as much again as keeps a batch at 256 replications or fewer: ``sums`` grows."""
+        return 256 * problem.n_arms + 2048
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        argmax(self.waiting, self._action, self._best)  # the lowest arm that waits
+        return self._action
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        self.learn_each(t, action, feedback.reward)
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        done = 0
+        while (done := _learn(
+            self.pulls, self.reward_sum, self.sums, self.pages, self.used,
+            self.waiting, self.phase, self._stream.key, self._forced,
+            action, reward, self._lanes if lanes is None else lanes, done,
+        )) < action.size:  # fmt: skip  # arguments in rows that belong together
+            grown = zeros((2 * len(self.sums), self._lanes.size))
+            grown[: len(self.sums)] = self.sums
+            self.sums = grown

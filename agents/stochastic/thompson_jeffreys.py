@@ -1,0 +1,51 @@
+"""Thompson sampling for exponential families, with the Jeffreys prior (Korda, Kaufmann and Munos, 2013).
+
+Plays every arm once, and then the arm with the largest sample of its posterior mean. After n rewards with the sum s:
+
+    gamma, exponential    shape s / Gamma(n shape)
+    Poisson               Gamma(s + 1/2) / n
+    Pareto                as exponential, of log(reward / minimum)
+
+The regret matches the Lai-Robbins bound ([1], Theorem 1; cited from memory). For Bernoulli rewards this algorithm is
+``thompson_beta(a=0.5, b=0.5)``, and for Gaussian ones ``thompson_gaussian``.
+
+References:
+    [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from ._families import family_of
+from ._index import IndexPolicy
+from ._rewards import unsuitable
+
+__all__ = ["ThompsonJeffreys"]
+
+
+@register_agent("thompson_jeffreys", source="Korda et al. (2013), Alg. 1")
+class ThompsonJeffreys(IndexPolicy):
+    """Thompson sampling for exponential, gamma, Poisson and Pareto rewards, with the Jeffreys prior."""
+
+    def __init__(self, problem: Problem, streams: Streams) -> None:
+        if (family := family_of(problem)) is None:
+            raise unsuitable(problem, "exponential, gamma, Poisson or Pareto rewards")
+        super().__init__(problem, streams)
+        self._family, self._stream = family, streams.agent
+
+    def index(self, t: int, out: FloatArray) -> None:
+        """Write a sample of every arm's posterior."""
+        n, shape = np.maximum(self.pulls, 1.0), self._family.shape
+        # beyond a shape of 1e12, the largest that can be drawn, a posterior is as wide as there: a millionth
+        shapes = np.clip(n * shape if shape else self.reward_sum + 0.5, 0.01, None)
+        drawn = np.minimum(shapes, 1e12)
+        gammas = np.maximum(self._stream.gammas(t, drawn) * (shapes / drawn), 1e-40)
+        out[:] = shape * self.reward_sum / gammas if shape else gammas / n
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        super().learn_each(t, action, self._family.statistic(reward), lanes)

@@ -1,0 +1,51 @@
+"""Tables of rewards with one column per arm, and the interval of rewards that agents are told."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import lru_cache
+
+import numpy as np
+
+from bandits.io.tables.files import read_table
+from bandits.io.tables.layout import numbers_rows
+from bandits.protocol import FloatArray
+
+__all__ = ["checked_interval", "reward_columns", "reward_range"]
+
+
+@lru_cache(maxsize=4)
+def reward_columns(
+    data: str, columns: tuple[str, ...], digest: str | None, decimal: str | None, empty: float | None = None
+) -> tuple[FloatArray, str]:
+    """The named columns of a table, or all, (n, K), and a note that names the arms; ``empty`` fills empty cells."""
+    table = read_table(data, digest, decimal)
+    names = [*map(table.find, columns)] or list(table.frame.columns)
+    if not columns and len(table) > 2 and (counters := [name for name in names if numbers_rows(table.frame[name])]):
+        raise ValueError(f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]")
+    values = np.stack([table.numbers(name, "rewards", empty=empty) for name in names], axis=1)
+    if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
+        raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
+    shown = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
+    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
+
+
+def checked_interval(interval: Sequence[float]) -> tuple[float, float]:
+    """Two finite numbers, the lower one first."""
+    if len(interval) != 2 or not -np.inf < interval[0] < interval[1] < np.inf:
+        raise ValueError(f"interval must be two finite numbers, the lower one first, got {[*interval[:3]]}")
+    return float(interval[0]), float(interval[1])
+
+
+def reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
+    """`Problem.reward_range` of rewards from low to high: ``interval``, else [0, 1] if that holds them, else theirs."""
+    if interval is not None:
+        least, most = checked_interval(interval)
+        if low < least or high > most:
+            raise ValueError(f"interval is [{least:g}, {most:g}], but rewards range from {low:g} to {high:g}: widen it")
+        return least, most
+    if low >= 0.0 and high <= 1.0:
+        return 0.0, 1.0
+    if low == high:
+        return min(low, 0.0), max(high, 0.0)
+    return (float(low), float(high)) if np.isfinite(high - low) else None

@@ -1,0 +1,1 @@
+"""Adversarial bandits: rewards are an arbitrary sequence, and regret is measured against the best fixed arm."""

@@ -1,0 +1,103 @@
+"""Gaussian distributions on an interval: truncated (conditioned on it) or clipped (moved to its ends).
+
+Their means are integrals by Simpson's rule, because the C library's ``erf`` has other last bits on some machines.
+"""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from bandits.numerics.kernels import exponentials, inline, kernel, log
+from bandits.numerics.philox import Key, uniform_pair
+from bandits.numerics.streams import Stream
+from bandits.protocol import FloatArray, IntArray
+
+from ._distributions import Distributions
+
+__all__ = ["Clipped", "Truncated"]
+
+_DEPTH = 37.0  # where the density is below e^-37 of its peak, there is less mass than a float can show
+_SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
+
+
+@inline
+def _window(a: float, b: float) -> tuple[float, float, float]:
+    """The part of [a, b] that has the mass of a standard normal distribution on it, and the peak of its density."""
+    peak = min(max(a, 0.0), b)
+    reach = np.sqrt(peak * peak + 2.0 * _DEPTH)
+    return max(a, -reach), min(b, reach), peak
+
+
+def _piece(a: float, b: float) -> tuple[float, float]:
+    """Of a standard normal Z: ``log P(a < Z < b)`` plus a constant, and the mean of Z there."""
+    a, b, peak = _window(a, b)
+    z = a + (b - a) / (_SIMPSON.size - 1) * np.arange(_SIMPSON.size)
+    weights = _SIMPSON * exponentials(0.5 * (peak - z) * (peak + z))
+    mass = np.cumsum(weights)[-1]  # in a fixed order
+    return log(mass * (b - a)) - 0.5 * peak * peak, np.cumsum(weights * z)[-1] / mass
+
+
+class _Bounded(Distributions):
+    """Gaussians with the means ``centres`` (K,) and one sd, before they are confined to the interval."""
+
+    def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
+        self._centres, self._sd, self.support = centres, sd, interval
+        self._ends = (np.array(interval) - centres[:, None]) / sd  # in standard units, (K, 2)
+        self._log_mass, self._inside = np.array([_piece(a, b) for a, b in self._ends]).T
+
+    def _log_ratio(self, best: int) -> FloatArray:
+        """Mean of the log ratio of each arm's Gaussian density to the best arm's, given that it is in the interval."""
+        shift = (self._centres[best] - self._centres) / self._sd
+        ratio: FloatArray = shift * (0.5 * shift - self._inside)
+        return ratio
+
+
+@kernel
+def _reject(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArray) -> None:
+    """Truncated standard normals by rejection from uniform ones, of which at least 1 in 37 is accepted."""
+    for b in range(action.size):
+        low, high, peak = _window(ends[action[b], 0], ends[action[b], 1])
+        attempt, accepted = 0, False
+        while not accepted:
+            u, v = uniform_pair(key, b, t, attempt)
+            out[b] = z = low + (high - low) * u
+            attempt, accepted = attempt + 1, log(v) < 0.5 * (peak - z) * (peak + z)
+
+
+class Truncated(_Bounded):
+    """Gaussians conditioned on the interval."""
+
+    def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
+        super().__init__(centres, sd, interval)
+        self.means = centres + sd * self._inside
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        z = np.empty(action.size)
+        _reject(self._ends, stream.key, t, action, z)
+        return np.clip(self._centres[action] + self._sd * z, *self.support)  # against rounding
+
+    def divergences(self, best: int) -> FloatArray:
+        kl: FloatArray = self._log_ratio(best) + self._log_mass[best] - self._log_mass
+        return kl
+
+
+class Clipped(_Bounded):
+    """Gaussians whose values outside the interval count as its ends."""
+
+    def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
+        super().__init__(centres, sd, interval)
+        self._log_tails = np.array([(_piece(-math.inf, a)[0], _piece(b, math.inf)[0]) for a, b in self._ends]).T
+        self._shares = exponentials(np.vstack([self._log_tails, self._log_mass]))
+        self._shares /= np.cumsum(self._shares, axis=0)[-1]
+        below, above, inside = self._shares
+        self.means = below * interval[0] + above * interval[1] + inside * (centres + sd * self._inside)
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        return np.clip(self._centres[action] + self._sd * stream.normal(t), *self.support)
+
+    def divergences(self, best: int) -> FloatArray:
+        ratios = np.vstack([self._log_tails - self._log_tails[:, [best]], self._log_ratio(best)])
+        kl: FloatArray = (self._shares * ratios).sum(axis=0)
+        return kl

@@ -1,0 +1,165 @@
+"""Reward distributions of K arms: the named families, samples of a table, and those of `scipy.stats`.
+
+All but the last use the arithmetic of `bandits.numerics` alone, so rewards and means have the same bits everywhere.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from bandits.numerics.kernels import exponentials, kernel
+from bandits.numerics.streams import Stream
+from bandits.protocol import FloatArray, IntArray
+
+__all__ = ["Distributions", "Gamma", "Pareto", "Poisson", "Quantiles", "Samples"]
+
+
+class Distributions:
+    """The reward distributions of K arms.
+
+    Attributes:
+        means: Mean reward of each arm, (K,).
+        support: Lowest and highest reward of any arm.
+        family, parameter: `Problem.family` and `Problem.family_parameter`.
+    """
+
+    means: FloatArray
+    support = (0.0, math.inf)
+    family: str | None = None
+    parameter: float | None = None
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        """The reward of each replication's arm in round t, (B,)."""
+        raise NotImplementedError
+
+    def divergences(self, best: int) -> FloatArray | None:
+        """KL divergence of each arm from the best one, (K,), if they are of a family with one parameter."""
+        return None
+
+
+def _excess(x: FloatArray, y: FloatArray) -> FloatArray:
+    """``r - 1 - log(r)`` of r = x / y, accurate near 1: the divergence of exponentials with the means x and y."""
+    d = (x - y) / y
+    return np.where(np.abs(d) < 1e-5, d * d * (0.5 - d / 3.0), d - np.log(x / y))
+
+
+class Gamma(Distributions):
+    """Gamma distributions of one shape; exponential ones if that is 1."""
+
+    def __init__(self, means: FloatArray, shape: float) -> None:
+        self.means, self._shape = means, shape
+        self.family, self.parameter = ("exponential", None) if shape == 1.0 else ("gamma", shape)
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        if self._shape == 1.0:
+            return self.means[action] * stream.exponential(t)
+        standard: FloatArray = stream.gammas(t, np.full((1, action.size), self._shape))[0]
+        return self.means[action] / self._shape * standard
+
+    def divergences(self, best: int) -> FloatArray:
+        return self._shape * _excess(self.means, self.means[best])
+
+
+class Pareto(Distributions):
+    """Pareto distributions, ``P(X > x) = (minimum / x)^shape``, with one minimum or, if that is given, one shape."""
+
+    def __init__(self, means: FloatArray, minimum: float, shape: float | None) -> None:
+        self.means = means
+        self._minimum = np.full(means.size, minimum) if shape is None else means * (shape - 1.0) / shape
+        self._log_mean = (means - self._minimum) / means  # 1 / shape: log(X / minimum) is exponential with this mean
+        self.support = (float(self._minimum.min()), math.inf)
+        if shape is None:
+            self.family, self.parameter = "pareto", minimum
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
+
+    def divergences(self, best: int) -> FloatArray | None:
+        return _excess(self._log_mean, self._log_mean[best]) if self.family else None
+
+
+@kernel
+def _invert(cdf: FloatArray, ends: IntArray, action: IntArray, uniform: FloatArray, out: IntArray) -> None:
+    """By bisection, the first entry of the arm's part of ``cdf``, ``ends[a]`` to ``ends[a + 1]``, above the uniform."""
+    for b in range(action.size):
+        low, high = ends[action[b]], ends[action[b] + 1] - 1
+        while low < high:
+            middle = (low + high) >> 1
+            low, high = (low, middle) if cdf[middle] > uniform[b] else (middle + 1, high)
+        out[b] = low
+
+
+class _Finite(Distributions):
+    """Distributions on finitely many values, each with increasing values and their weights, drawn by inversion."""
+
+    def __init__(self, values: Sequence[FloatArray], weights: Sequence[FloatArray]) -> None:
+        self._values, self._ends = np.concatenate(values), np.cumsum([0, *map(len, values)], dtype=np.int64)
+        self._cdf = np.concatenate([sums / sums[-1] for sums in map(np.cumsum, weights)])
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        index = np.empty_like(action)
+        _invert(self._cdf, self._ends, action, stream.uniform(t), index)
+        return self._values[index]
+
+
+class Samples(_Finite):
+    """Empirical distributions of the columns of a table (n, K), where NaN is no sample."""
+
+    def __init__(self, table: FloatArray) -> None:
+        columns = [column[~np.isnan(column)] for column in table.T]
+        values, counts = zip(*(np.unique(column, return_counts=True) for column in columns), strict=True)
+        super().__init__(values, counts)
+        self.means = np.array([math.fsum(column) / column.size for column in columns])
+        self.support = (float(self._values.min()), float(self._values.max()))
+
+
+class Poisson(_Finite):
+    """Poisson distributions, without tails whose probability, below 1e-18, no uniform number reaches."""
+
+    family = "poisson"
+
+    def __init__(self, means: FloatArray) -> None:
+        values, weights = [], []
+        for mean in means:
+            mode, reach = math.floor(mean), int(9.0 * math.sqrt(mean)) + 30
+            below, above = np.arange(mode, max(mode - reach, 0), -1.0), np.arange(mode + 1.0, mode + reach)
+            values.append(np.concatenate([below[::-1] - 1.0, [mode], above]))
+            weights.append(np.concatenate([np.cumprod(below / mean)[::-1], [1.0], np.cumprod(mean / above)]))
+        super().__init__(values, weights)
+        self.means = means
+
+    def divergences(self, best: int) -> FloatArray:
+        return self.means * _excess(self.means[best], self.means)
+
+
+class Quantiles(Distributions):
+    """Distributions of `scipy.stats`, drawn by their quantile functions. The last bits are SciPy's."""
+
+    def __init__(self, distributions: Sequence[Any]) -> None:
+        if not len(distributions):
+            raise ValueError("distributions is empty: there must be at least one arm")
+        self._quantiles = [getattr(one, "ppf", None) or getattr(one, "icdf", None) for one in distributions]
+        for k, one in enumerate(distributions):
+            try:
+                mean = one.mean() if self._quantiles[k] else None
+            except TypeError:  # it lacks its parameters
+                mean = None
+            if mean is None or np.ndim(mean):
+                raise ValueError(f"distributions[{k}] must be one univariate distribution, such as stats.gamma(a=2)")
+            if not np.isfinite(mean):
+                raise ValueError(
+                    f"distributions[{k}] has the mean {mean}, so regret is undefined: check its parameters"
+                )
+        self.means = np.array([one.mean() for one in distributions], dtype=np.float64)
+        lows, highs = zip(*(one.support() for one in distributions), strict=True)
+        self.support = (float(min(lows)), float(max(highs)))
+
+    def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
+        uniform, reward = stream.uniform(t), np.empty(action.size)
+        for arm in np.unique(action):
+            reward[action == arm] = self._quantiles[arm](uniform[action == arm])
+        return reward
