@@ -39,6 +39,7 @@ __all__ = [
     "SupportsMortalArms",
     "SupportsPendingPlays",
     "SupportsPhases",
+    "SupportsPropensities",
     "SupportsRecommendation",
     "SupportsRejection",
     "SupportsRemarks",
@@ -129,6 +130,14 @@ class SupportsArmIndex(Protocol):
     @abstractmethod
     def index(self, t: int, out: FloatArray) -> None:
         """Write the index of every arm into ``out``, (K, B)."""
+
+
+class SupportsPropensities(Protocol):
+    """Inspection: a randomised agent that computes its probabilities only for a trace, and so has no ``drawn_from``."""
+
+    @abstractmethod
+    def propensities(self, t: int) -> FloatArray:
+        """The probabilities (K, B) with which ``act`` has just chosen."""
 
 
 class SupportsEstimate(Protocol):

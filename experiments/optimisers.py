@@ -1,6 +1,6 @@
 """Black-box optimisation: five optimisers with 60 evaluations, sequential or in batches of ten.
 
-`simple_regret` in the log says how far the best point so far lies above the global minimum. Branin's function has 2
+The metric `simple_regret` says how far the best point so far lies above the global minimum. Branin's function has 2
 coordinates and three equally deep valleys, Hartmann's 6 and several of different depths. Agents whose package is
 missing are left out, and so are those that cannot wait for values. Three minutes on two cores, nearly all of it for
 `tpe`.

@@ -22,7 +22,7 @@ OPTION_GROUPS = {  # in the order of the help
     "Experiment": "--environment --agents --horizon --replications --seed --set --sweep --shuffle-arms --smoke "
     "--plugin",
     "Output": "--out --report --json --quiet --verbose",
-    "Log": "--checkpoints --every --pulls --per-learner --log",
+    "Log": "--checkpoints --every --pulls --trace --per-learner --log",
     "Delayed feedback": "--delay --batch-every --missing --window",
     "Sequential testing": "--until-separated --max-replications --alpha --margin",
     "Execution": "--backend --workers --ray-address --part --batch --task-timeout --dry-run",

@@ -71,7 +71,8 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
     if changes.environment:
         declared = declared.replace(environments=_environments(changes.environment, declared.environments))
     declared = _with_parameters(choose_agents(declared, changes.agents), changes)
-    extras = tuple(name for name, wanted in (("pulls", changes.pulls), ("learners", changes.per_learner)) if wanted)
+    flags = {"pulls": changes.pulls, "learners": changes.per_learner, "trace": changes.trace}
+    extras = tuple(name for name, wanted in flags.items() if wanted)
     declared = declared.replace(extras=extras) if extras else declared
     if late := changes.typed("delay", "batch_every", "missing", "window"):
         late = {name: _number(value) for name, value in late.items()}

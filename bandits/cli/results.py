@@ -21,7 +21,11 @@ __all__ = ["compare", "export", "plot", "report", "show", "watch"]
 
 RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Run folders, paths, URIs or patterns.")]
 Column = Annotated[
-    str | None, Option(help="Log column to show; default: regret. For neural runs: a metric; default: all.")
+    str | None,
+    Option(
+        help="Log column or metric, such as optimal, reward_per_round or simple_regret; default: regret, or the "
+        "environment's own metric. For neural runs: a metric; default: all."
+    ),
 ]
 SkipDamaged = Annotated[
     bool, Option("--skip-damaged", help="Skip damaged log files and list them. By default, they are an error.")
@@ -124,7 +128,7 @@ def show(
     if best is not None and column is not None:
         raise BadParameter("--column does not work with --best METRIC, which shows that metric")
     if isinstance(opened, Log):
-        summary = rows = summary_rows(opened, at, column=opened.column(column))
+        summary = rows = summary_rows(opened, at, column=column)
     else:
         for_each = names_in([by]) if by else ()
         summary = opened.summary(at, metric=column) if best is None else opened.best(best, for_each, at)
@@ -133,7 +137,7 @@ def show(
     if as_json:
         print_json(rows)
     else:
-        print_summary(opened, summary, column)
+        print_summary(opened, summary, column, at)
         if not any(row["replications"] for row in rows):
             remark(f"note: {opened.why_empty()}")
 
@@ -273,6 +277,11 @@ def plot(
         str | None,
         Option(help="With --style publication: one-column (default), two-column, or a length such as 120mm."),
     ] = None,
+    label: Annotated[
+        list[str], Option(metavar="NAME=LABEL", help="Another label for an agent or environment; may be repeated.")
+    ] = [],
+    math: Annotated[bool, Option("--math", help="Typeset text between dollar signs in labels as mathematics.")] = False,
+    no_bound: Annotated[bool, Option("--no-bound", help="Leave out the bounds on regret.")] = False,
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
@@ -283,8 +292,9 @@ def plot(
 
     choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     choices |= {"environments": selection.environment or None, "column": column}
+    choices |= {"math": math or None, "bound": False if no_bound else None}
     if kind in (["overview"], ["answer"]):  # one figure; its file is named as it was asked for
-        options = (*choices.values(), selection.names(), width)
+        options = (*choices.values(), selection.names(), width, label or None)
         if any(value not in (None, "auto") for value in options) or style != "default":
             raise BadParameter(f"--kind {kind[0]} takes no option but --out")
         opened = selection.load([run])
@@ -292,7 +302,7 @@ def plot(
         _name_damaged(opened)
         return
     opened = load_regret(run, skip_damaged=selection.skip_damaged)
-    choices["agents"] = selection.names(opened)
+    choices |= {"agents": selection.names(opened), "labels": _labels(label, opened) or None}
     drawn, left_out = save_kinds(opened, run, kind, out, style=style, width=width, **choices)
     _name_damaged(opened)
     for figure in drawn:
@@ -301,6 +311,18 @@ def plot(
             remark(f"caption: {figure.caption}")
     for line in left_out:
         remark(f"left out: {line}")
+
+
+def _labels(typed: list[str], log: Log) -> dict[str, str]:
+    """Each NAME=LABEL as a pair. Both may have equals signs: the name is the longest that the log has."""
+    known = {label for facts in log.cells for label in (facts.agent, facts.environment)}
+    labels = {}
+    for text in typed:
+        if "=" not in text:
+            raise BadParameter(f"--label must be NAME=LABEL, such as ucb1=UCB, got '{text}'")
+        name = max((name for name in known if text.startswith(f"{name}=")), key=len, default=text.partition("=")[0])
+        labels[name] = text[len(name) + 1 :]
+    return labels
 
 
 def report(runs: RunPaths, skip_damaged: SkipDamaged = False) -> None:

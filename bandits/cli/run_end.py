@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
@@ -26,7 +26,13 @@ def say_left_out(finished: Run) -> None:
         remark(line)
 
 
-def conclude(finished: Run, display: Display, remedy: str | None = None, more: Mapping[str, Any] | None = None) -> None:
+def conclude(
+    finished: Run,
+    display: Display,
+    remedy: str | None = None,
+    more: Mapping[str, Any] | None = None,
+    figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = None,
+) -> None:
     """Print what came out and where it lies; exit 1 if something failed, 130 if it was interrupted.
 
     Args:
@@ -34,6 +40,7 @@ def conclude(finished: Run, display: Display, remedy: str | None = None, more: M
         display: Whether to write a report, and whether to print JSON.
         remedy: The command that continues a run that has not ended well; by default, `bandits resume`.
         more: Further keys of the JSON.
+        figures: Those that the experiment declares: see `Experiment`.
     """
     looks = " --until-separated" if "sequential" in RunFolder.open(finished.place).facts() else ""
     remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{looks}"
@@ -45,8 +52,13 @@ def conclude(finished: Run, display: Display, remedy: str | None = None, more: M
         written = write_report(finished.place)
         if not display.as_json:
             say(f"report  {written}")
+    drawn = []
+    if figures is not None and not finished.interrupted and not finished.failures:
+        from ..analysis.plots.files import save_declared
+
+        drawn = save_declared(finished.place, figures)
     if display.as_json:
-        print_json(_facts(finished) | dict(more or {}))
+        print_json(_facts(finished) | ({"figures": drawn} if drawn else {}) | dict(more or {}))
     elif not finished.interrupted:
         from ..analysis.results.log import Log, load
         from .neural_compare import print_claim
@@ -61,6 +73,8 @@ def conclude(finished: Run, display: Display, remedy: str | None = None, more: M
             print_verdicts(verdicts)
         say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
         say(f"log     {finished.place}/log/  (Parquet)")
+        for file in drawn:
+            say(f"figure  {file}")
     if finished.failures:
         undone = {failure.cell for failure in finished.failures} | {*finished.waiting}
         cells = undone | {cell.key for cell in finished.cells}

@@ -138,7 +138,7 @@ def run(
         finished = start(declared, out, settings, display.progress(declared), batch)
     if display.quiet and changes.agents:
         say_left_out(finished)
-    conclude(finished, display)
+    conclude(finished, display, figures=getattr(declared, "figures", None))
 
 
 def _say_costs(declared: Declaration, settings: Settings, batch: int | None, display: Display) -> None:
@@ -172,6 +172,7 @@ def resume(
 
     Example: bandits resume results/quickstart-20260101T000000Z --replications 5000
     """
+    from ..registry import find
     from ..runs import reopen
     from ..runs import resume as resume_run
     from .run_end import conclude
@@ -193,7 +194,8 @@ def resume(
         )
     else:
         finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
-    conclude(finished, display)
+    entry = find("experiment", declared.name)  # a run does not store the code of its figures
+    conclude(finished, display, figures=getattr(entry and entry.target, "figures", None))
 
 
 def _part(text: str) -> tuple[int, int]:

@@ -15,7 +15,7 @@ from .._text.tables import print_parts, print_table
 from .._text.terminal import say
 from .._text.wording import count, one_line
 from ..analysis.results.log import Log
-from ..analysis.results.tables import pivot_tables, tables_and_notes
+from ..analysis.results.tables import leading_tables, pivot_tables, tables_and_notes
 from ..analysis.results.trials.summaries import ranked
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 
@@ -42,10 +42,13 @@ __all__ = [
 ]
 
 
-def print_summary(opened: Log | NeuralLog, summary: Any, column: str | None = None) -> None:
-    """Mean regret, or another column: a table for each environment, the best agent first. Of a neural run: metrics."""
+def print_summary(opened: Log | NeuralLog, summary: Any, column: str | None = None, at: int | None = None) -> None:
+    """A column, or its own metric: a table for each environment, the best agent first. Of a neural run: metrics."""
     if isinstance(opened, Log):
-        tables, notes = tables_and_notes(opened, summary, opened.column(column))
+        if column is None and any(facts.metric for facts in opened.cells):
+            tables, notes = leading_tables(opened, at)
+        else:
+            tables, notes = tables_and_notes(opened, summary, opened.column(column))
         print_parts([*tables, *notes])
     else:
         variants = opened.variants()

@@ -44,7 +44,8 @@ def simulate(
         replications: Number of independent replications R.
         seed: Seed of all randomness.
         checkpoints: Number of rounds to record (log-spaced), or a list of rounds.
-        extras: "pulls" records how often each arm was played; "learners" writes one row per learner (multi-agent).
+        extras: "pulls" records how often each arm was played; "trace" the action of every round with its probability;
+            "learners" writes one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
 
     Returns:

@@ -32,7 +32,7 @@ REPLICATIONS = 100  # unless given, as in `simulate`
 
 Keys = tuple[str | int, ...]  # the way to a value: keys of tables, and positions in lists
 
-_FIELDS = [field.name for field in fields(Experiment)]
+_FIELDS = [field.name for field in fields(Experiment) if field.name != "figures"]  # that is code
 _KINDS: dict[str, SpecKind] = {"environments": "environment", "agents": "agent"}
 _REQUIRED = {"environments": '["bernoulli(means=[0.3, 0.6])"]', "agents": '["ucb1", "imed"]', "horizon": "1000"}
 _TYPES = {"name": str, "summary": str, "shuffle_arms": bool, "extras": Sequence[str]}  # `Experiment` checks the numbers

@@ -33,6 +33,8 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
     traits, n_learners = Traits.of(environment), environment.problem.n_learners
     if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
         raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Leave out --log summary")
+    if "trace" in cell.extras and environment.problem.box is not None:
+        raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
     share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
     bounds = _bounds(cell, environment, environment_label, share)
     bound = bounds[0] if bounds else None
@@ -65,6 +67,7 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
         "fewest_samples": _fewest_samples(cell, environment, share),
         "regret_unknown": traits.regret_unknown or None,
         "note": traits.note,
+        "metric": traits.metric,
     }
 
 
@@ -117,6 +120,8 @@ def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
         return "the answers of an agent have no mean"
     if "learners" in cell.extras:
         return "it logs each learner"
+    if "trace" in cell.extras:
+        return "the actions of a trace have no mean"
     return "all its replications replay one log" if traits.regret_unknown else None
 
 
@@ -174,5 +179,6 @@ _CELLS = pa.schema(
         ("fewest_samples", pa.float64()),
         ("regret_unknown", pa.bool_()),
         ("note", pa.string()),
+        ("metric", pa.string()),
     ]
 )

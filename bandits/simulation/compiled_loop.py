@@ -52,7 +52,7 @@ class CompiledLoop:
         validator: RoundValidator,
     ) -> None:
         self._environment, self._agent, self._n_arms, self._validator = environment, agent, n_arms, validator
-        self._outcome = (empty(size), empty(size), *record.totals)
+        self._record, self._outcome = record, (empty(size), empty(size), *record.totals)
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
 
     @staticmethod
@@ -77,6 +77,7 @@ class CompiledLoop:
         loop = _compose(agent.act.func, step.func, agent.learn.func)
         if not loop(agent.act.args, step.args, agent.learn.args, t, last, self._n_arms, agent.action, *self._outcome):
             self._validator.action(agent.action)
+        self._record.latest = self._outcome[1]
         return last
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import dataclasses
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import groupby, product
@@ -59,13 +59,16 @@ class Experiment:
         seed: Seed of all randomness; replication r uses (seed, r).
         checkpoints: Number of rounds to record (log-spaced, always with T), or a list of rounds.
         every: Record every N-th round instead.
-        extras: Optional log columns: "pulls", or "learners" for one row per learner (multi-agent).
+        extras: Optional log columns: "pulls"; "trace", the action of every round with its probability; or "learners"
+            for one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
         block: Replications that each row of the log stands for, with their mean, standard deviation and a quantile.
             `summarised` chooses a number that keeps the log small. By default, the log has each replication.
         tied: Parameters that change together: the rows of values of each joint sweep. Use `sweep` to set this.
         smoke: Fields to replace in the small version, such as ``dict(horizon=500, replications=8)``.
         summary: One line that says what the experiment shows.
+        figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
+            them into the run's folder ``figures``.
 
     Example:
         >>> from bandits import Experiment, agent, environment
@@ -94,13 +97,14 @@ class Experiment:
     tied: Sequence[Sequence[Mapping[str, Any]]] = ()
     smoke: Mapping[str, Any] = field(default_factory=dict)
     summary: str = ""
+    figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
         """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
         extras = (self.extras,) if isinstance(self.extras, str) else tuple(self.extras or ())
         for name, allowed, named in (
             ("smoke", {f.name for f in dataclasses.fields(self)}, self.smoke),
-            ("extras", {"pulls", "learners"}, extras),
+            ("extras", {"pulls", "learners", "trace"}, extras),
         ):
             if unknown := sorted(set(named) - allowed):
                 raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
@@ -193,10 +197,11 @@ class Experiment:
     def recorded_rounds(self) -> tuple[int, ...]:
         """The recorded rounds, in increasing order. The last one is the horizon."""
         asked = self.checkpoints if isinstance(self.checkpoints, int) else len(self.checkpoints)
-        if min(asked if self.every is None else self.horizon // self.every, self.horizon) > MAX_CHECKPOINTS:
+        every = self.every or (1 if "trace" in self.extras and self.checkpoints == Experiment.checkpoints else None)
+        if min(asked if every is None else self.horizon // every, self.horizon) > MAX_CHECKPOINTS:
             raise BadParameter(f"a log has at most {MAX_CHECKPOINTS:,} checkpoints: record fewer rounds")
-        if self.every is not None:
-            return tuple(sorted({*range(self.every, self.horizon + 1, self.every), self.horizon}))
+        if every is not None:
+            return tuple(sorted({*range(every, self.horizon + 1, every), self.horizon}))
         if isinstance(self.checkpoints, int):
             return log_spaced(self.horizon, self.checkpoints)
         outside = [t for t in self.checkpoints if not 1 <= t <= self.horizon]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import numpy as np
 from numpy.typing import NDArray
 
@@ -48,6 +50,7 @@ class Answers:
         self._answers, self._samples = np.full(size, -1), np.zeros(size, dtype=np.int64)
         self._playing, self._left = np.ones(size), size
         self._wrong = np.zeros(size, dtype=np.int64)
+        self._answer_gap = np.zeros(size)
 
     @staticmethod
     def of(agent: Agent, environment: Environment, size: int) -> Answers | None:
@@ -67,7 +70,8 @@ class Answers:
             if self._gap is None:
                 self._wrong[new] = (self._answers != self._best(t))[new]
             else:  # any of several best arms is right
-                self._wrong[new] = self._gap(t, np.maximum(self._answers, 0))[new] > 0.0
+                self._answer_gap[new] = self._gap(t, np.maximum(self._answers, 0))[new]
+                self._wrong[new] = self._answer_gap[new] > 0.0
         self._left = left
         return left == 0
 
@@ -80,7 +84,12 @@ class Answers:
         """Where there is no answer yet, (B,)."""
         return self._playing > 0.0
 
-    def log(self, t: int) -> dict[str, IntArray]:
-        """Log columns as they are now, each (B,)."""
-        columns = {"samples": self._samples.copy(), "answer": self._answers.copy()}
-        return columns if self._best is None else columns | {"wrong": self._wrong.copy()}
+    def log(self, t: int, regret: FloatArray) -> dict[str, Any]:
+        """Log columns after round t, each (B,). Until there is an answer, simple regret is the mean of ``regret``."""
+        columns: dict[str, Any] = {"samples": self._samples.copy(), "answer": self._answers.copy()}
+        if self._best is None:
+            return columns
+        columns |= {"wrong": self._wrong.copy()}
+        if self._gap is not None:
+            columns |= {"simple_regret": np.where(self.playing, regret / t, self._answer_gap)}
+        return columns

@@ -45,13 +45,19 @@ def leaves(holder: Any, path: tuple[Any, ...] = (), seen: set[int] | None = None
             yield from leaves(value, here, seen)
 
 
+def is_deterministic(agent: Any) -> bool:
+    """Whether an agent holds no source of random numbers: what is neither an array nor a number may be one."""
+    return all(isinstance(leaf.value, _DATA) for leaf in leaves(agent))
+
+
 def part(holder: Any, name: Any) -> Any:
     """An attribute of an object, or an entry of a list or dictionary."""
     return holder[name] if isinstance(holder, dict | list | tuple) else getattr(holder, name)
 
 
 _CONSTANT = (Problem, type)
-_CLOSED = (np.ndarray, np.generic, str, bytes, int, float, type(None), Stream, Streams, Key)
+_DATA = (np.ndarray, np.generic, str, bytes, int, float, type(None))
+_CLOSED = (*_DATA, Stream, Streams, Key)
 
 
 def _parts(holder: Any) -> list[tuple[Any, Any]]:

@@ -83,7 +83,8 @@ class Labels(FromTable):
 
     examples = ({"side": 8, "sd": 0.1},)
     regret_unknown = True  # there is nothing to gain by a label itself
-    note = "labels: rewards are the labels themselves. What counts is the error of the model: --column error."
+    metric = "error"
+    note = "labels: error is the squared error of the model, as a share of the squared labels."
 
     def __init__(
         self,

@@ -48,6 +48,7 @@ class PreferredEpisodes(MDP):
             preferred with probability 0.73.
     """
 
+    regret_is_gap = False  # a round that asks for a preference has no best action
     examples = (
         {"episode": 4},
         {"transitions": [[[0.5, 0.5], [1.0, 0.0]]] * 2, "rewards": [[0.3, 0.1], [0.6, 0.9]], "episode": 2},

@@ -43,6 +43,7 @@ class Channels(BaseEnvironment):
         prior: Draw the means of each replication, as in `bernoulli`.
     """
 
+    regret_is_gap = False  # only the sum over players is
     examples = (
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},
         {"n_players": 3, "n_arms": 5, "prior": "uniform:0.1,0.9"},

@@ -71,7 +71,7 @@ def test_a_file_has_all_that_an_experiment_has(tmp_path):
         "tied": [[{"ucb1.c": 1.0, "bernoulli.delay": 0}]], "smoke": {"horizon": 9, "agents": [agent("uniform")]},
         "agents": [agent("ucb1"), *(agent("gossip", learner=agent("ucb1", c=c)) for c in (1, 2))],
     }  # fmt: skip
-    assert expected.keys() == {field.name for field in fields(Experiment)}
+    assert expected.keys() == {field.name for field in fields(Experiment)} - {"figures"}, "a file has no code"
     assert read_study(study(text, tmp_path)) == Experiment(**expected)
 
 

@@ -43,9 +43,9 @@ def chart_data(opened: Log) -> dict[str, Any]:
         half-width of the 95 % interval), ``bounds`` (name and value at each round), whether the ratio to the first
         bound makes sense, and which time axis shows most.
     """
-    agents = opened.agent_labels
+    agents, colours = opened.agent_labels, opened.colour_order
     return {
-        "agents": [{"name": agent, **_style(i)} for i, agent in enumerate(agents)],
+        "agents": [{"name": agent, **_style(colours.index(agent))} for agent in agents],
         "environments": [
             _environment(opened, name, cells, agents) for name, cells in by_environment(opened.cells).items()
         ],

@@ -44,7 +44,7 @@ def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | 
         page = build_neural_page(opened, folder.facts(), folder.place, figures)
     else:
         _check_rounds(opened)
-        summary = opened.summary()
+        summary = opened.summary(column=opened.column())
         drawn = leaders(opened, summary)
         figures, lacking = _figures(drawn)
         page = build_page(opened, summary, drawn, figures, lacking)

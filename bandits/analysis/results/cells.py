@@ -58,6 +58,8 @@ class CellInfo:
         shared_seed: There, a seed that all agents of the environment have played, if there is one.
         upper_bound: Constant of the agent's asymptotic guarantee, ``regret <= upper_bound * ln t``; None if unknown.
         assignment: The bandit of each learner of a population; empty if the run does not say.
+        metric: The column that leads the environment's tables; None for regret, or if the run does not say.
+        declared_as: Labels of its "agent" and "environment" in the run, where `Log.relabel` has replaced them.
     """
 
     cell: str
@@ -87,6 +89,8 @@ class CellInfo:
     shared_seed: str = ""
     upper_bound: float | None = None
     assignment: tuple[int, ...] = ()
+    metric: str | None = None
+    declared_as: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def sources(self) -> tuple[Source, ...]:
@@ -178,6 +182,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 block=row.get("block") or 1,
                 upper_bound=row.get("upper_bound"),
                 assignment=tuple(row.get("assignment") or ()),
+                metric=row.get("metric"),
             )
         )
     return facts
@@ -191,7 +196,7 @@ def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
 
 _THEORY = (
     "bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "upper_bound", "fewest_samples",
-    "note",
+    "note", "metric",
 )  # fmt: skip  # a list of names
 
 
@@ -260,8 +265,8 @@ def choose(
 
 
 def _names(facts: CellInfo, kind: str) -> set[str]:
-    label = getattr(facts, kind)
-    return {label, re.split("[:(]", label)[0].strip(), facts.name_of(kind)}
+    labels = {getattr(facts, kind), facts.declared_as.get(kind, facts.name_of(kind))}
+    return {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), facts.name_of(kind)}
 
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:

@@ -96,7 +96,7 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         log: What was logged.
         against: The parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``.
         at: Round; by default the horizon. It must be a checkpoint.
-        column: Log column; by default regret, or reward where the regret is unknown.
+        column: Log column; by default that of `Log.column`.
 
     Raises:
         BadParameter: There is no such parameter, or it does not vary.

@@ -15,7 +15,7 @@ Data is read only when you ask for it. The log of a run in progress contains the
 from __future__ import annotations
 
 import base64
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -30,11 +30,12 @@ from ..._text.wording import count
 from ...errors import BanditsError, NotLogged, RunFolderError, in_one_line
 from ...io.store.run_folder import RunFolder, warn_of_failures
 from . import families, identification, pairs, summaries
+from ._relabel import relabelled
 from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
 from .several_runs import as_one_run
-from .tables import as_html, tables_and_notes
+from .tables import as_html, leading_tables
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -54,6 +55,7 @@ class Log(Records):
     Args:
         cells: Metadata of the cells. A cell is one agent on one environment.
         reader: Source of their rows: run folders, or tables in memory.
+        whole: All cells of the run, if these are a part of it.
 
     Attributes:
         cells: Metadata of each cell, in order of declaration.
@@ -100,11 +102,9 @@ class Log(Records):
         if sum(facts.replications // facts.block * facts.checkpoints.size for facts in self.cells) > MOST_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
         try:
-            rows = summaries.summary_rows(self, column=self.column())
+            tables, notes = leading_tables(self, speed=False)
         except BanditsError as error:
             return [], [str(error)]
-        rows = [row | {"run_steps_per_s": float("nan")} for row in rows]  # a glance is at results, not at speed
-        tables, notes = tables_and_notes(self, rows, self.column())
         more = [f"{len(tables) - MOST_TABLES} more environments: see summary()."] if len(tables) > MOST_TABLES else []
         return tables[:MOST_TABLES], [*more, *notes]
 
@@ -120,7 +120,23 @@ class Log(Records):
         Raises:
             BadParameter: There is no agent or environment with this name.
         """
-        return Log(choose(self.cells, agents, environments), self._reader)
+        return Log(choose(self.cells, agents, environments), self._reader, self._whole)
+
+    def relabel(self, labels: Mapping[str, str]) -> Log:
+        """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
+
+        A key is the label or name of an agent or environment. If it stands for several, as in a sweep, they keep their
+        parameters. The former labels still select. The run folder does not change.
+
+        Raises:
+            BadParameter: Nothing has such a name, or two labels would be the same.
+        """
+        whole, shown = relabelled(self._whole, labels), {facts.cell for facts in self.cells}
+        return Log([facts for facts in whole if facts.cell in shown], self._reader, whole)
+
+    def _without_bounds(self) -> Log:
+        cells = [replace(facts, bound=None, more_bounds=(), upper_bound=None) for facts in self.cells]
+        return Log(cells, self._reader, self._whole)
 
     def parameters(self) -> pd.DataFrame:
         """Return one row per cell: cell, environment, agent, and every parameter that differs between cells.
@@ -140,7 +156,7 @@ class Log(Records):
 
         Args:
             at: Only this round; it must be a checkpoint.
-            columns: Log columns to read, by default all.
+            columns: Log columns or derived metrics to read; by default all columns.
         """
         import pandas as pd
 
@@ -148,7 +164,7 @@ class Log(Records):
         frames = []
         for facts in self.cells:
             for source in facts.sources:
-                for _, table in self._reader.tables(replace(facts, pooled=(source,)), wanted):
+                for table in self._reader.rows(replace(facts, pooled=(source,)), wanted):
                     rows = table if at is None else table.filter(pc.equal(table["t"], facts.checkpoint(at)))
                     frame = rows.to_pandas()
                     if facts.pooled:

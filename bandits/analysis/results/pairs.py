@@ -19,7 +19,7 @@ from ..statistics.sequential import judge
 from ..statistics.significance import gaps, shared
 from .cells import CellInfo, by_environment, read_facts
 from .identification import answering
-from .records import Records
+from .records import REWARDS, Records
 from .summaries import SENT, frame, why_uncounted
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ def compare(
     Args:
         log: What was logged.
         at: Round to compare at; by default the horizon. It must be a checkpoint.
-        column: Log column to compare; the default is that of `summary`. More is better for "reward", "fitted" and
+        column: Log column to compare; by default that of `Log.column`. More is better for "reward", "optimal" and
             "holders", less for "regret", "messages" and other costs. For columns that your environment adds, this is
             unknown: the agent with the lower mean comes first, and the line says "lower", not "better".
         alpha: Largest probability of separating any equal pair of an environment.
@@ -232,7 +232,7 @@ def _comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellIn
     if column in SENT:
         alike = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
     else:
-        stops = {facts.cell for facts in answering(log, cells)} if column in ("regret", "reward") else set[str]()
+        stops = {facts.cell for facts in answering(log, cells)} if column in ("regret", *REWARDS) else set[str]()
         alike = [facts for facts in cells if facts.cell not in stops]
     return alike or cells
 

@@ -6,6 +6,7 @@ Log rows are sorted by (replication, t), so the value at a round is found by cou
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -13,9 +14,10 @@ import pyarrow as pa
 
 from ...errors import DamagedPart, NotLogged, RunFolderError
 from ...io.store.outline import Outline
-from ...io.store.parts import flat
+from ...io.store.parts import LATER_COLUMNS, flat
 from ...io.store.run_folder import Part, RunFolder
 from ...numerics.arrays import FloatArray, IntArray
+from ._derived import Derivation, derivation
 from .cells import CellInfo
 
 __all__ = ["Reader"]
@@ -66,10 +68,21 @@ class Reader:
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """The same as arrays: replications (r,) and values (r, C), or (r, C, K) of a column of lists.
 
-        Rows of the learners of a population are summed.
+        Rows of the learners of a population are summed. The column may be a derived metric.
         """
-        for replications, table in self.tables(facts, [column]):
-            yield replications, _as_array(facts, table, len(replications))
+        source, compute = self._derivation(facts, column) or (column, np.asarray)
+        for replications, table in self.tables(facts, [source]):
+            yield replications, compute(_as_array(facts, table, len(replications)))
+
+    def rows(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
+        """The pieces of `tables`, where columns may be derived metrics, too."""
+        derived = {name: how for name in columns or () if (how := self._derivation(facts, name)) and how.source != name}
+        sources = columns and list(dict.fromkeys(derived[name].source if name in derived else name for name in columns))
+        for replications, table in self.tables(facts, sources):
+            for name, (source, compute) in derived.items():
+                values = flat(table[source]).reshape(len(replications), -1, facts.learners).swapaxes(1, 2)
+                table = table.append_column(name, [compute(values).swapaxes(1, 2).ravel()])
+            yield table if columns is None else table.select(list(columns))
 
     def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
@@ -91,7 +104,14 @@ class Reader:
         return self._cached(facts, column, lambda: self._outline(facts, column))
 
     def has(self, facts: CellInfo, column: str) -> bool:
-        """Whether the log of a cell has a column; a cell without replications has all."""
+        """Whether the log of a cell has a column, or can derive it; a cell without replications has all."""
+        derived = self._derivation(facts, column)
+        return self._stores(facts, derived.source if derived else column)
+
+    def _derivation(self, facts: CellInfo, column: str) -> Derivation | None:
+        return derivation(facts, column, partial(self._stores, facts))
+
+    def _stores(self, facts: CellInfo, column: str) -> bool:
         if (key := (facts.cell, column)) not in self._has:
             try:
                 if next(self.tables(facts, [column]), None) is None:
@@ -123,9 +143,11 @@ class Reader:
 
     def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
         numbers, outlines = [np.zeros(0, dtype=np.int64)], []
-        for replications, piece in self._pieces(facts, [column], outlines=True):
+        source, compute = (derived := self._derivation(facts, column)) or (column, np.asarray)
+        for replications, piece in self._pieces(facts, [source], outlines=not derived):
             if not isinstance(piece, Outline):
-                piece = Outline.of(facts.checkpoints, _single(_as_array(facts, piece, len(replications)), column))
+                values = compute(_as_array(facts, piece, len(replications)))
+                piece = Outline.of(facts.checkpoints, _single(values, column))
             numbers.append(replications)
             outlines.append(piece)
         whole = Outline.joined(outlines, facts.checkpoints.size)
@@ -135,7 +157,11 @@ class Reader:
     def _pieces(
         self, facts: CellInfo, columns: Sequence[str] | None, *, outlines: bool
     ) -> Iterator[tuple[IntArray, Any]]:
-        """Like `tables`; with ``outlines``, the outline of the column stands in for rows where a part holds it."""
+        """Like `tables`; with ``outlines``, the outline of the column stands in for rows where a part holds it.
+
+        A run of an earlier release has `LATER_COLUMNS` only in the parts that were added since: the others are skipped.
+        """
+        lacks, found = None, False
         if (table := self._tables.get(facts.cell)) is not None:
             if lacking := [name for name in columns or () if name not in table.column_names]:
                 raise NotLogged(f"the log has no column '{lacking[0]}', it has {', '.join(table.column_names)}")
@@ -156,12 +182,21 @@ class Reader:
                     outline = folder.outline(part, columns[0]) if outlines and columns and fresh.all() else None
                     if outline and (outline.last.size, outline.mean.size) == (fresh.size, facts.checkpoints.size + 1):
                         yield replications + source.offset, outline
-                    elif (rows := self._read(folder, part, columns)) is None:
-                        continue
                     else:
+                        try:
+                            if (rows := self._read(folder, part, columns)) is None:
+                                continue
+                        except NotLogged as error:
+                            if LATER_COLUMNS.isdisjoint(columns or ()):
+                                raise
+                            lacks = error
+                            continue
                         rows = rows if fresh.all() else rows.filter(np.repeat(fresh, rows.num_rows // fresh.size))
                         yield replications[fresh] + source.offset, rows
                     read.append(span)
+                    found = True
+        if lacks is not None and not found:
+            raise lacks
 
     def _check_same(self, facts: CellInfo, cell: str, folder: RunFolder) -> None:
         """Refuse a run whose first part of a cell differs from that of the first run that has it.

@@ -22,11 +22,16 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
+from ._derived import derivation
 from .cells import CellInfo
+from .grouping import grouped
 from .one_log import pseudo_values
 from .reader import Reader
 
 __all__ = ["Band", "BandKind", "Curve", "Records", "band_of"]
+
+OF_MEANS = ("regret", "optimal", "simple_regret")  # columns that need the means of the arms
+REWARDS = ("reward", "reward_per_round", "average_reward")
 
 
 @dataclass(frozen=True)
@@ -78,14 +83,20 @@ class Records:
         cells: What is known of each cell, in order of declaration.
     """
 
-    def __init__(self, cells: Sequence[CellInfo], reader: Reader) -> None:
+    def __init__(self, cells: Sequence[CellInfo], reader: Reader, whole: Sequence[CellInfo] = ()) -> None:
         self.cells = list(cells)
         self._reader = reader
+        self._whole = list(whole) or self.cells  # of the log that this one is a part of
 
     @property
     def agent_labels(self) -> list[str]:
-        """Labels of the agents, in order of declaration: their positions choose the colours of all figures."""
+        """Labels of the agents, in order of declaration."""
         return list(dict.fromkeys(facts.agent for facts in self.cells))
+
+    @property
+    def colour_order(self) -> list[str]:
+        """Labels of all agents of the run, also those that `Log.select` left out: positions choose the colours."""
+        return list(dict.fromkeys(facts.agent for facts in self._whole))
 
     @property
     def folders(self) -> list[RunFolder]:
@@ -110,8 +121,19 @@ class Records:
         return {keys[f["cell"]]: (f["label"], f["cause"]) for f in failures if f["cell"] in keys}
 
     def column(self, asked: str | None = None) -> str:
-        """The log column to look at: the one asked for, else regret, or reward where some regret is unknown."""
-        return asked or ("reward" if any(facts.regret_unknown for facts in self.cells) else "regret")
+        """The column to look at: the one asked for, else the metric that all environments name, else `total`."""
+        metrics = {facts.metric for facts in self.cells}
+        return asked or (metrics.pop() if len(metrics) == 1 else None) or self.total
+
+    @property
+    def total(self) -> str:
+        """The cumulative column that all cells have: regret, or reward where some regret is unknown."""
+        return "reward" if any(facts.regret_unknown for facts in self.cells) else "regret"
+
+    def by_metric(self) -> list[Records]:
+        """The parts of the log whose environments name the same metric."""
+        groups = grouped(self.cells, lambda facts: facts.metric).values()
+        return [Records(cells, self._reader) for cells in groups] or [self]
 
     def logs(self, facts: CellInfo, column: str) -> bool:
         """Whether the log of a cell has a column; always true for a cell without replications."""
@@ -129,13 +151,20 @@ class Records:
         """
         return self._read(facts, f"{column}_quantile" if facts.block > 1 else column, at)
 
+    def singles(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
+        """Like `values`, and refuse a metric of which a summarised log has only the mean."""
+        numbers, values = self.values(facts, column, at)
+        if facts.block > 1 and values.size and np.isnan(values).all():
+            raise NotLogged(f"a summarised log has only the mean of {column}: run with --log full for its spread")
+        return numbers, values
+
     def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
         """A column as it is in the log."""
         _check_quantity(column)
-        if column == "regret" and facts.regret_unknown:
+        if facts.regret_unknown and column in OF_MEANS and (column == "regret" or not self.logs(facts, column)):
             raise NotLogged(
-                f"regret is unknown on {facts.environment}: the log does not have the rewards of the other arms. Look "
-                "at the reward (--column reward)"
+                f"{column} is unknown on {facts.environment}: the log does not have the rewards of the other arms. "
+                "Look at the reward (--column reward)"
             )
         try:
             return self._reader.values(facts, column, at)
@@ -155,6 +184,9 @@ class Records:
         numbers, values = self.values(facts, column, at)
         if not (len(values) and self.replays_log(facts, column)):
             return numbers, values
+        if derived := derivation(facts, column, lambda name: False):  # it is linear in the reward
+            numbers, values = self.evidence(facts, derived.source)
+            return numbers, derived.compute(values)[:, slice(None) if at is None else facts.position(at)]
         j = slice(None) if at is None else [facts.position(at)]
         halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
@@ -163,7 +195,7 @@ class Records:
 
     def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
         """Whether the rewards of a cell come from one log, so that more replications are no more data."""
-        return column == "reward" and facts.regret_unknown and self.logs(facts, "halves")
+        return column in REWARDS and facts.regret_unknown and self.logs(facts, "halves")
 
     def curve(self, facts: CellInfo, column: str | None = None) -> Curve:
         """Return the mean of a cumulative column at every checkpoint."""
@@ -203,7 +235,7 @@ class Records:
                 f"the median has no interval on {facts.environment}, where all replications replay one log: choose "
                 "band t or quantiles"
             )
-        _, values = (self.values if kind == "quantiles" else self.evidence)(facts, column)
+        _, values = (self.singles if kind == "quantiles" else self.evidence)(facts, column)
         played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 

@@ -54,8 +54,8 @@ def summary(
         at: Round to summarise; by default the horizon. It must be a checkpoint.
         level: Confidence level of the interval for the mean.
         method: "t", "normal" or "bootstrap"; see `bandits.analysis.statistics.intervals.mean_interval`.
-        column: Log column to summarise, such as "reward" or "messages"; by default regret, or reward where the regret
-            is unknown.
+        column: Log column or metric to summarise, such as "reward", "optimal", "reward_per_round" or "simple_regret";
+            by default regret, or reward where the regret is unknown.
 
     Returns:
         Columns cell, environment, agent, t, replications, regret, low, high, sd, median, bound, bound_name, ratio,
@@ -64,21 +64,25 @@ def summary(
         ``ratio_high`` are the interval for regret, divided by the bound. If cells failed, the column ``failure`` gives
         the reason. For another log column, its name replaces ``regret``, and there is no bound. If an agent shares
         rewards outside the network, its number of messages is NaN, and so is a column that other agents log alone.
+        Without ``column``, an environment's own metric, such as ``error``, is added with ``error_low`` and
+        ``error_high``.
 
     Raises:
         NotLogged: No agent logged the column.
     """
-    column = log.column(column)
     rows = summary_rows(log, at, level, method, column=column)
+    column = column or log.total
     after = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
     return frame(rows, list(rows[0]) if rows else f"cell environment agent t replications {column} {after}")
 
 
 def summary_rows(
-    log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str
+    log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str | None
 ) -> list[dict[str, Any]]:
     """The rows of `summary`, without pandas."""
     rows, failures = [], log.failures
+    metrics = [] if column else list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
+    column = column or log.total
     for facts in log.cells:
         t = facts.checkpoint(at)
         values, interval = _mean(log, facts, column, t, level, method)
@@ -101,6 +105,10 @@ def summary_rows(
             }
             | ({"failure": failures.get(facts.cell, (None, None))[1]} if failures else {})
         )
+        for metric in (metric for metric in metrics if metric != column):
+            own = _mean(log, facts, metric, t, level, method)[1] if metric == facts.metric else None
+            ends = map(float, (own.mean, own.low, own.high) if own else (NAN, NAN, NAN))
+            rows[-1] |= zip((metric, f"{metric}_low", f"{metric}_high"), ends, strict=True)
     return rows
 
 
@@ -231,7 +239,7 @@ def pareto(
     Args:
         log: What was logged.
         x: First cost: a log column, or "seconds" (of one core, per replication). More is better for "reward".
-        y: Second cost; the default is the column of `summary`.
+        y: Second cost; by default that of `Log.column`.
         at: Round; by default the horizon. It must be a checkpoint. Seconds are always for the whole run.
         level: Confidence level of the intervals.
 

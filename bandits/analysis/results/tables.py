@@ -17,6 +17,7 @@ from .cells import CellInfo
 from .grouping import grouped
 from .identification import answer_tables, answering, answers
 from .records import Records
+from .summaries import summary_rows
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -48,6 +49,18 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
 
 
+def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:
+    """`tables_and_notes`, with each environment by the metric that it names."""
+    tables, notes = [], []
+    for part in log.by_metric():
+        rows = summary_rows(part, at, column=part.column())
+        rows = rows if speed else [row | {"run_steps_per_s": float("nan")} for row in rows]
+        own_tables, own_notes = tables_and_notes(part, rows, part.column())
+        tables += own_tables
+        notes += own_notes
+    return tables, list(dict.fromkeys(notes))
+
+
 def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
     """The summary of a log column as one table for each environment and number of rounds, the best agent first."""
     groups = grouped(_rows(summary), lambda row: (row["environment"], row["t"]))
@@ -61,10 +74,11 @@ def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable
         row["agent"] + f" ({row['replications']} of {count(n, 'replication')})" * (row["replications"] < n)
         for row in rows
     ]
+    heading, unit = ("% optimal action", 100) if column == "optimal" else (f"mean {column.replace('_', ' ')}", 1)
     columns = {
         "agent": names,
-        f"mean {column.replace('_', ' ')}": [number(row[column]) for row in rows],
-        "95 % interval": [interval(row["low"], row["high"]) for row in rows],
+        heading: [number(unit * row[column]) for row in rows],
+        "95 % interval": [interval(unit * row["low"], unit * row["high"]) for row in rows],
     }
     title = f"{best['environment']}   T = {best['t']:,}, {count(n, 'replication')}"
     if bounded := [row for row in rows if not isnan(row["bound"])]:

@@ -10,11 +10,10 @@ from ...numerics.arrays import FloatArray
 from ...numerics.philox import Key
 from ...numerics.streams import Streams
 from ...protocol import Abilities
-from ...simulation.state import leaves
+from ...simulation.state import is_deterministic, leaves
 
 __all__ = ["Chances"]
 
-_KNOWN = (np.ndarray, np.generic, str, bytes, int, float, type(None))
 _ELSEWHERE = 2**31  # the first of the replications whose random numbers nobody plays with
 
 
@@ -29,10 +28,8 @@ class Chances:
     def __init__(self, agent: Any, streams: Streams) -> None:
         self._agent, self._streams = agent, (streams.agent, streams.ties)
         self._name = Abilities.of(agent).drawn_from
-        state = list(leaves(agent))
-        self._keys = [leaf for leaf in state if isinstance(leaf.value, Key)]
-        # what is neither an array nor a number may be a source of random numbers, too
-        self.exact = self._name is not None or all(isinstance(leaf.value, _KNOWN) for leaf in state)
+        self._keys = [leaf for leaf in leaves(agent) if isinstance(leaf.value, Key)]
+        self.exact = self._name is not None or is_deterministic(agent)
 
     def of(self, t: int, context: Any, n_arms: int, draws: int) -> FloatArray:
         """Probability of each arm in round t, shape (K,): exact, or from so many draws."""

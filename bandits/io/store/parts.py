@@ -44,8 +44,10 @@ __all__ = [
 ]
 
 UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # what reading a damaged file may raise
+# Columns that earlier releases did not log, in cells with the same keys: one cell can have parts with and without them.
+LATER_COLUMNS = frozenset({"optimal", "optimal_sd", "optimal_quantile", "simple_regret"})
 
-_KEYS = {"replication", "t", "step", "metric", "name"}
+_FEW_VALUES = {"replication", "t", "step", "metric", "name", "optimal"}
 _FACTS_KEY = b"bandits"
 _FINITE = frozenset({"regret", "reward"})  # columns that the loop checks before it logs them
 _OUTLINE_MARK = b"OUTL"
@@ -130,7 +132,7 @@ def identity(cell: str, first: int, count: int) -> dict[str, Any]:
 
 
 def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
-    """Encode rows as Parquet: zstd, dictionaries for the keys, byte-stream split for floats.
+    """Encode rows as Parquet: zstd, dictionaries for columns of few values, byte-stream split for floats.
 
     Args:
         table: The rows.
@@ -144,7 +146,7 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
         table,
         sink,
         compression="zstd",
-        use_dictionary=[name for name in table.column_names if name in _KEYS],
+        use_dictionary=[name for name in table.column_names if name in _FEW_VALUES and name not in floats],
         column_encoding=dict.fromkeys(floats, "BYTE_STREAM_SPLIT"),
         write_page_checksum=True,
     )

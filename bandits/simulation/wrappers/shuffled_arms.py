@@ -32,7 +32,7 @@ class Shuffled:
         order = streams.instance.permutation(1, problem.n_options or problem.n_arms)  # the environment's arms, (K, B)
         if (n := problem.n_options) is not None:  # an arm is a pair
             order = (n * order[:, None] + order).reshape(n * n, -1)
-        self._agent, self._order, self._back = agent, order, np.argsort(order, axis=0)
+        self.agent, self._order, self._back = agent, order, np.argsort(order, axis=0)
         if method(agent, "answer"):
             self.answer = self._translated
         self._lists = problem.n_places is not None
@@ -40,17 +40,21 @@ class Shuffled:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""
-        arm: IntArray = self._order[self._validator.action(self._agent.act(t, context)), self._lane]
+        arm: IntArray = self._order[self._validator.action(self.agent.act(t, context)), self._lane]
         return arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn."""
-        own = self._back[action, self._lane]
-        self._agent.update(t, np.where(action < 0, -1, own) if self._lists else own, feedback)
+        self.agent.update(t, self.own(action), feedback)
+
+    def own(self, action: IntArray) -> IntArray:
+        """An action as the agent counts the arms."""
+        own: IntArray = self._back[action, self._lane]
+        return np.where(action < 0, -1, own) if self._lists else own
 
     def _translated(self) -> IntArray:
         """The agent's recommendation, -1 where it is undecided."""
-        answer: IntArray = self._agent.answer()  # type: ignore[attr-defined]  # see the constructor
+        answer: IntArray = self.agent.answer()  # type: ignore[attr-defined]  # see the constructor
         return np.where(answer < 0, answer, self._order[answer, self._lane])
 
 

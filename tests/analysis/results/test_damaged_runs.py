@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 from small_study import EASY, SERIAL
 
@@ -49,11 +51,18 @@ def test_a_truncated_part_is_named_and_skipped_only_on_request(place, bandits):
     assert sorted({pair["replications"] for pair in compared}) == [20, 60]
 
 
+def flip_a_bit_of_the_regret(part):
+    file = pq.ParquetFile(part)
+    chunk = file.metadata.row_group(0).column(file.schema_arrow.names.index("regret"))
+    file.close()
+    data = bytearray(part.read_bytes())
+    data[chunk.data_page_offset + chunk.total_compressed_size // 2] ^= 1
+    part.write_bytes(data)
+
+
 def test_a_flipped_bit_in_the_data_is_named_too(place, study):
     part = sorted(place.glob("log/*/*.parquet"))[0]
-    data = bytearray(part.read_bytes())
-    data[len(data) // 3] ^= 1
-    part.write_bytes(data)
+    flip_a_bit_of_the_regret(part)
     with pytest.raises(RunFolderError, match=f"{part.name} is damaged .*: 'bandits resume"):
         load(place).to_pandas()
     log = load(place, skip_damaged=True)
@@ -65,9 +74,7 @@ def test_a_flipped_bit_in_the_data_is_named_too(place, study):
 
 def test_what_is_damaged_inside_one_run_is_read_from_another(place, study):
     part = sorted(place.glob("log/*/*000059.parquet"))[0]
-    data = bytearray(part.read_bytes())
-    data[len(data) // 3] ^= 1
-    part.write_bytes(data)
+    flip_a_bit_of_the_regret(part)
     log = load([place, study], skip_damaged=True)
     assert log.summary()["replications"].tolist() == [60] * 6
     assert log.damaged == [str(part)]
@@ -75,9 +82,6 @@ def test_what_is_damaged_inside_one_run_is_read_from_another(place, study):
 
 @pytest.mark.parametrize("wrong", [np.nan, np.inf])
 def test_a_regret_that_is_no_number_is_damage(place, bandits, wrong):
-    import pyarrow as pa
-    import pyarrow.parquet as pq
-
     part = sorted(place.glob("log/*/*000059.parquet"))[0]
     table = pq.read_table(part, partitioning=None)
     regret = table["regret"].to_numpy().copy()

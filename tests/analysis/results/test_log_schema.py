@@ -38,7 +38,7 @@ def schemas():
     found = {}
     for entry in (e for e in entries("environment") if e.origin.startswith("bandits.")):
         for parameters in entry.target.examples:
-            for extras in ((), ("pulls", "learners")):
+            for extras in ((), ("pulls", "learners"), *[("trace",)] * (entry.name == "bernoulli")):
                 study = Experiment(
                     name="every_column",
                     environments=[environment(entry.name, **parameters)],
@@ -72,6 +72,8 @@ def test_columns_are_present_where_the_page_says(schemas):
             )
         elif present.startswith("`--pulls`"):
             assert having == {key for key in schemas if "pulls" in key[1]}
+        elif present.startswith("`--trace`"):
+            assert having == {("bernoulli", ("trace",))}
         elif present.startswith("`--per-learner`"):
             assert having == {(name, ("pulls", "learners")) for name in ("channels", "collaborative")}
         else:
