@@ -78,7 +78,7 @@ def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None
 
 def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None) -> FloatArray:
     """The values at one round that a kind of band is made of: (R,)."""
-    read = opened.values if kind in OF_SINGLES else opened.evidence
+    read = opened.singles if kind in OF_SINGLES else opened.evidence
     return read(facts, column, facts.checkpoint(at))[1]
 
 
@@ -111,7 +111,7 @@ def draw_bands(panel: Any, bands: Mapping[str, Band], labels: Sequence[str]) -> 
     Args:
         panel: Axes.
         bands: By label of the agent.
-        labels: All agents of the figure: their positions choose colours and dashes.
+        labels: All agents of the run: their positions choose colours and dashes.
     """
     played = {agent: band for agent, band in bands.items() if band.replications}
     for agent, band in played.items():

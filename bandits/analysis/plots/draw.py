@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ...errors import BadParameter, did_you_mean
+from ...errors import BadParameter, NotLogged, did_you_mean
 from ..results.cells import by_environment
 from ..results.log import Log
 from .kinds._learners import draw_learners
@@ -54,6 +54,10 @@ def draw(
     column: str | None = None,
     style: str = "default",
     width: str | None = None,
+    ax: Any = None,
+    labels: Mapping[str, str] | None = None,
+    math: bool = False,
+    bound: bool = True,
 ) -> Figure:
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
@@ -70,10 +74,14 @@ def draw(
             ``against``.
         reference: For kind "difference": the agent to compare with.
         against: Of kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
-        column: Of kinds "regret", "distribution" and "difference": another log column, such as "reward".
+        column: Of kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
         style: "default" or "publication". The fonts of a file are those of the style in force when it is written:
             `bandits.analysis.plots.save` sees to it.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
+        ax: Axes of your own figure to draw into, or one for each environment. They get a legend, and no title.
+        labels: Other labels of agents and environments, as for `Log.relabel`.
+        math: Typeset text between dollar signs in labels as mathematics.
+        bound: Whether to draw the bounds on regret.
 
     Returns:
         A matplotlib figure, which a notebook shows. Its ``savefig`` writes it to a file.
@@ -100,7 +108,11 @@ def draw(
     for name in chosen:
         if kind not in (takers := taken(name)):
             raise BadParameter(f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(takers)}")
-    with using(style, width):
+    if not bound and kind in ("ratio", "allocation"):
+        raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
+    opened = opened if labels is None else opened.relabel(labels)
+    opened = opened if bound else opened._without_bounds()
+    with using(style, width, math=math, ax=ax):
         return KINDS[kind](opened, agents=agents, environments=environments, **chosen)
 
 

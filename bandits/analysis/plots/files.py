@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ...errors import BadParameter, NotLogged, RunFolderError, UsageError
+from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, UsageError, with_location
 from ..results.log import Log, load_regret
 from ..results.trial_log import NeuralLog
 from .draw import draw, kinds_for, taken
@@ -73,7 +73,8 @@ def save(
         skip_damaged: Go on without damaged log files.
         style: As for `draw`.
         width: As for `draw`.
-        choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column.
+        choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
+            math, bound.
     """
     return _save(load_regret(place, skip_damaged=skip_damaged), place, kind, out, style, width, choices).path
 
@@ -118,6 +119,29 @@ def save_kinds(
                 raise
             left_out.append(f"{name}: {error}")
     return drawn, left_out
+
+
+def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figure]]]) -> list[str]:
+    """Write the figures that an experiment declares into the folder of its run, and return their paths.
+
+    Raises:
+        UsageError: The function that draws them failed.
+    """
+    opened, paths = load_regret(place), []
+    try:
+        for name, figure in figures(opened):
+            picture = io.BytesIO()
+            figure.savefig(picture, format="png", dpi=_DPI["default"], metadata={"Software": "bandits"})
+            opened.folders[0].write(file := f"figures/{_file_name(name)}.png", picture.getvalue())
+            paths.append(f"{place}/{file}")
+    except Exception as error:
+        cause = error if isinstance(error, BanditsError) else with_location(error)
+        raise UsageError(f"the log is in {place}, but the experiment's figures failed: {cause}") from error
+    return paths
+
+
+def _file_name(text: str) -> str:
+    return re.sub(r"[^.\w-]", "_", text)
 
 
 def save_regret(
@@ -191,7 +215,7 @@ def _file(
     column: str | None,
 ) -> Path:
     """Where a figure goes."""
-    about = "" if against is None else "-against-" + re.sub(r"[^.\w-]", "_", against)
+    about = "" if against is None else f"-against-{_file_name(against)}"
     if column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
     name = f"{kind}{about}.png"

@@ -79,7 +79,8 @@ def _annotate(panel: Any, notes: Sequence[str], wide: float, below: bool) -> Non
     if not notes:
         return
     size = current().sizes["note"]
-    inches = panel.figure.get_figwidth() / panel.get_subplotspec().get_gridspec().ncols
+    columns = 1 if (place := panel.get_subplotspec()) is None else place.get_gridspec().ncols
+    inches = panel.figure.figure.get_figwidth() / columns
     width = int((9.5 * 8 / size * current().narrow * inches - 4) * wide)
     text = plain_text(
         "\n".join(textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes)

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from ..._text.wording import count
 from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
 from ..results.cells import CellInfo
@@ -69,6 +70,15 @@ class Grid:
         from .figure import Figure
 
         many, style = len(environments), current()
+        names = list(dict.fromkeys(names))
+        if style.axes is not None:
+            if len(style.axes) != many:
+                raise BadParameter(
+                    f"this figure has {count(many, 'panel')}, but ax has {len(style.axes)}: give Axes for each, or "
+                    "choose with environments=[...]"
+                )
+            figure = style.axes[0].figure
+            return cls(figure.figure, dict(zip(environments, style.axes, strict=True)), many, names)
         columns = columns or (1 if many == 1 else 2 if many <= 4 else 3 if many <= 9 else 4)
         if style.width is not None:
             columns = min(columns, max(1, int(style.width / 2.2)))
@@ -77,7 +87,6 @@ class Grid:
         if style.width is not None:
             high = min(high, 0.5 + 0.55 * style.width / columns) if size is None else 0.7 * high
         rows = -(-many // columns)
-        names = list(dict.fromkeys(names))
         width = style.width or max(wide * columns, 7.2)
         legend_rows = -(-len(names) // _legend_columns(names, width))
         legend = 0.22 * style.sizes["legend"] / 9 * legend_rows
@@ -98,7 +107,7 @@ class Grid:
         ``share`` says how much of the column is the panel's, beside names that stand in front of it.
         """
         line = f"{environment}  ({remark})" if remark else environment
-        if not current().titled and len(self.panels) == 1:
+        if len(self.panels) == 1 and not (current().titled and current().axes is None):
             self.caption.append(" ".join(line.split()))
             return
         size = current().sizes["head"]
@@ -112,12 +121,17 @@ class Grid:
         """Add the legend and the title, with notes below it, and return the figure.
 
         All that the title says is also the figure's label, its caption; in print it stands only there.
-        ``missing`` says why environments are not shown, by their label.
+        ``missing`` says why environments are not shown, by their label. Of the user's own figure, only the axes change:
+        the first gets the legend, and there is no title.
         """
         notes = [*notes, f"Not shown: {not_shown(missing)}"] if missing else notes
         style, width = current(), self.figure.get_figwidth()
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
         entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
+        if style.axes is not None:
+            entries += [label for label in handles if label not in entries]  # what the axes had before
+            style.axes[0].legend([handles[e] for e in entries], entries, frameon=False, fontsize=style.sizes["legend"])
+            return self.figure
         if entries:
             self.figure.legend(
                 [handles[entry] for entry in entries],
@@ -167,6 +181,8 @@ def _letters_of(names: Sequence[str], columns: int) -> int:
 
 def axis_name(column: str, facts: CellInfo) -> str:
     """What an axis shows of a log column."""
+    if column == "optimal":
+        return "share of optimal actions"
     name = f"cumulative {column}" if column in ("regret", "reward") else column.replace("_", " ")
     return name if facts.n_learners is None else f"{name} of all learners"
 

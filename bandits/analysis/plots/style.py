@@ -16,6 +16,8 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+import numpy as np
+
 from ..._text.wording import shortened, visible
 from ...errors import BadParameter, did_you_mean
 
@@ -50,6 +52,8 @@ class Style:
         sizes: Points of text: title, head (of a panel), legend, note, small.
         width: Inches of a figure; None where it is as wide as its panels ask.
         rc: Settings of matplotlib.
+        math: Whether text between dollar signs is mathematics.
+        axes: The user's own axes to draw into, one for each panel; None for a new figure.
     """
 
     name: str
@@ -64,6 +68,8 @@ class Style:
     sizes: dict[str, float] = field(default_factory=dict)
     width: float | None = None
     rc: Any = field(default_factory=dict)
+    math: bool = False
+    axes: tuple[Any, ...] | None = None
 
     def letters(self, size: float, what: str) -> float:
         """Letters to the inch in text of some kind, where 12 letters of this size of the default style take an inch."""
@@ -105,12 +111,14 @@ def current() -> Style:
 
 
 @contextmanager
-def using(name: str = "default", width: str | None = None) -> Iterator[Style]:
+def using(name: str = "default", width: str | None = None, *, math: bool = False, ax: Any = None) -> Iterator[Style]:
     """Draw and save in a style.
 
     Args:
         name: "default" or "publication".
         width: Of publications: "one-column" (3.5 inches), "two-column" (7.2), or a length such as "120mm".
+        math: Typeset text between dollar signs as mathematics.
+        ax: Axes of matplotlib to draw into, or several.
 
     Raises:
         BadParameter: There is no such style, or the width is none.
@@ -119,7 +127,7 @@ def using(name: str = "default", width: str | None = None) -> Iterator[Style]:
 
     if name not in STYLES:
         raise BadParameter(f"style must be {' or '.join(STYLES)}, got '{name}'.{did_you_mean(name, STYLES)}")
-    style = STYLES[name]
+    style = replace(STYLES[name], math=math, axes=None if ax is None else _axes(ax))
     if width is not None:
         if style.width is None:
             raise BadParameter(f"width needs style publication, got style '{name}'")
@@ -130,6 +138,15 @@ def using(name: str = "default", width: str | None = None) -> Iterator[Style]:
             yield style
     finally:
         _current.reset(token)
+
+
+def _axes(ax: Any) -> tuple[Any, ...]:
+    from matplotlib.axes import Axes
+
+    axes = tuple(np.ravel(np.array(ax, dtype=object)))
+    if not axes or not all(isinstance(one, Axes) for one in axes):
+        raise BadParameter(f"ax must be Axes of matplotlib, or one for each panel, got {type(ax).__name__}")
+    return axes
 
 
 def _inches(width: str) -> float:
@@ -165,6 +182,8 @@ def marker(i: int) -> dict[str, Any]:
 
 def wrapped(text: str, width: int) -> str:
     """Text on lines of at most this many letters; longer words end at a sign between their parts, if they have one."""
+    if current().math and "$" in text:  # a formula must stay on one line
+        return plain_text(text)
     cut = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_parts(word[0], width)), text)
     return plain_text("\n".join(textwrap.wrap(cut, width)))
 
@@ -180,9 +199,24 @@ def _parts(word: str, width: int) -> list[str]:
 
 
 def plain_text(text: str) -> str:
-    """Text that matplotlib shows as it is: no mathematics, and no hiding of labels that begin with an underscore.
+    """Text that matplotlib shows as it is: no mathematics unless asked for, no hiding of labels that begin with "_".
 
     Its own ends of lines stay; what no font has, such as other control characters, stands as its escape.
     """
-    shown = "\n".join(visible(shortened(line, 300)) for line in text.split("\n")).replace("$", r"\$")
+    shown = "\n".join(visible(shortened(line, 300)) for line in text.split("\n"))
+    shown = _typesettable(shown) if current().math else shown.replace("$", r"\$")
     return f"\u200b{shown}" if text.startswith("_") else shown
+
+
+def _typesettable(text: str) -> str:
+    """The text, if matplotlib can typeset its mathematics: else it would fail later, when the figure is written."""
+    from matplotlib.cbook import is_math_text
+    from matplotlib.mathtext import MathTextParser
+
+    for line in filter(is_math_text, text.split("\n")):
+        try:
+            MathTextParser("path").parse(line)
+        except ValueError as error:
+            why = str(error).strip().splitlines()[-1].partition(": ")[2].partition(",")[0]
+            raise BadParameter(f"cannot typeset '{line}' ({why}): correct the label, or leave out math") from None
+    return text

@@ -82,7 +82,9 @@ def draw_against(
             f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
             "choose environments with --environment"
         )
-    curves = list(dict.fromkeys(p.curve for p in points))
+    order, curves = chosen.colour_order, dict[str, int]()
+    for point in points:  # a curve over several agents has the colour of its first
+        curves.setdefault(point.curve, order.index(point.facts.agent))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
     bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
     grid = Grid.of(panels, [*curves, *([ONE] if ratio else bounds)])
@@ -139,9 +141,9 @@ class _Panel:
         """Where a value lies: itself, or its number among the words."""
         return float(point.value) if self.sweep.numeric else float(self.sweep.values.index(point.value))
 
-    def draw(self, curves: list[str], band: str) -> None:
+    def draw(self, curves: dict[str, int], band: str) -> None:
         """Draw curves, level lines and bounds."""
-        for i, name in enumerate(curves):
+        for name, i in curves.items():
             if own := [p for p in self.points if p.curve == name]:
                 self.curves[name] = np.sort(self._curve(i, name, own, band))
                 self._upper_bound(i, name, own)

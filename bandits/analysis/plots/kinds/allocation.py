@@ -75,7 +75,8 @@ def draw_allocation(
     grid = Grid.of(shown, [BOUND, *labels], columns, (wide, _HEIGHT))
     for environment, panel in grid.panels.items():
         here = [facts for facts in cells if facts.environment == environment and len(pulls[facts.cell])]
-        _draw_panel(panel, groups[environment], {facts.agent: pulls[facts.cell] for facts in here}, labels, band)
+        played = {facts.agent: pulls[facts.cell] for facts in here}
+        _draw_panel(panel, groups[environment], played, labels, chosen.colour_order, band)
         grid.head(environment)
     what = f"plays of suboptimal arms{moment(cells, at, 'by')}"
     title = explained(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
@@ -106,7 +107,9 @@ def _reason(facts: CellInfo) -> str:
     return "every arm is optimal"
 
 
-def _draw_panel(panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], band: str) -> None:
+def _draw_panel(
+    panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
+) -> None:
     centres, width = np.arange(len(groups), dtype=np.float64), 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width
     asked = np.array([group.asked for group in groups])
@@ -116,8 +119,8 @@ def _draw_panel(panel: Any, groups: list[_Group], pulls: dict[str, IntArray], la
     mean: list[FloatArray] = []
     ends: list[FloatArray] = []
     for agent, played in pulls.items():
-        i = labels.index(agent)
-        at.append(left + width * (1 + i))
+        i = colours.index(agent)
+        at.append(left + width * (1 + labels.index(agent)))
         middle, low, high = at_round(_of_groups(played, groups).astype(np.float64), band)
         mean.append(middle)
         ends.append(np.stack([middle - low, high - middle]))

@@ -54,8 +54,8 @@ def draw_cost(
     cells = [facts for facts in cells if any(opened.logs(facts, column) for column in COMPARATORS)]
     if not cells:
         raise NotLogged("this run has no costs to draw: kind 'cost' needs an environment that tunes a solver")
-    labels = chosen.agent_labels
-    names = [*labels, *(name for name, _ in COMPARATORS.values())]
+    labels = chosen.colour_order
+    names = [*chosen.agent_labels, *(name for name, _ in COMPARATORS.values())]
     groups = by_environment(cells)
     grid = Grid.of(list(groups), names)
     for environment, here in groups.items():

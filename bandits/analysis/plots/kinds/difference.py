@@ -73,7 +73,7 @@ def draw_difference(
         raise RunFolderError("there is nothing to draw: no replication is finished by two agents yet")
     grid = Grid.of(list(bands), opened.agent_labels)
     for environment, panel in grid.panels.items():
-        _draw_panel(panel, references[environment], bands[environment], opened.agent_labels, log, column)
+        _draw_panel(panel, references[environment], bands[environment], opened.colour_order, log, column)
         grid.head(environment)
     what, most_or_least = column.replace("_", " "), "largest" if column in LARGER_IS_BETTER else "least"
     notes = [] if reference else [f"Reference: the agent of {most_or_least} mean {what} at the end"]

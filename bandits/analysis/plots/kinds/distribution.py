@@ -67,11 +67,11 @@ def draw_distribution(
         )
     chosen = opened.select(agents, environments)
     cells, column = chosen.cells, chosen.column(column)
-    values = {facts.cell: opened.values(facts, column, facts.checkpoint(at))[1] for facts in cells}
+    values = {facts.cell: opened.singles(facts, column, facts.checkpoint(at))[1] for facts in cells}
     cells = [facts for facts in cells if len(values[facts.cell])]
     need_replications(cells)
     means = {f.cell: at_round(opened.evidence(f, column, f.checkpoint(at))[1], band) for f in cells}
-    labels = chosen.agent_labels
+    labels = chosen.colour_order
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))
     bounds = [bound_name(bound, t="T") for facts in cells for bound in all_bounds(facts, column)[:1]]

@@ -80,7 +80,7 @@ def _draw(
     cells = [facts for facts in cells if opened.logs(facts, cost)]
     if not cells:
         raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
-    labels = chosen.agent_labels
+    labels = chosen.colour_order
     messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
     names = {

@@ -66,9 +66,9 @@ def draw_ratio(
         raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
     need_replications(bands)
     drawn = [facts for facts in cells if facts.cell in bands]
-    labels = chosen.agent_labels
+    labels = chosen.colour_order
     groups = by_environment(drawn)
-    grid = Grid.of(list(groups), [*labels, ONE])
+    grid = Grid.of(list(groups), [*chosen.agent_labels, ONE])
     for environment, here in groups.items():
         panel = grid.panels[environment]
         _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in here}, labels, log_t, log_y)

@@ -39,8 +39,8 @@ def draw_regret(
     With ``log="auto"`` the time axis is logarithmic if there is a lower bound. The regret of an optimal agent then
     becomes a straight line with the slope of the bound. An agent that has a guarantee gets a thin line for it.
 
-    With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. Where regret is
-    unknown, the reward is drawn. Another ``column`` than regret has no bound. `draw` explains the choices.
+    With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. The default column
+    is that of `Log.column`. Another ``column`` than regret has no bound. `draw` explains the choices.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
@@ -58,16 +58,17 @@ def draw_regret(
     cells, column = chosen.cells, chosen.column(column)
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
     need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
-    labels = chosen.agent_labels
+    labels = chosen.colour_order
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
     bounds += [upper_name(facts.agent) for facts in _guaranteed(cells, column)]
     groups = by_environment(cells)
-    grid = Grid.of(list(groups), [*labels, *bounds])
+    grid = Grid.of(list(groups), [*chosen.agent_labels, *bounds])
     for environment, here in groups.items():
         panel = grid.panels[environment]
         _draw_panel(panel, here, bands, labels, log, column)
         grid.head(environment, constants(all_bounds(here[0], column)))
-    return grid.finish(explained(column.replace("_", " "), band, replications), environment_notes(cells))
+    what = "share of optimal actions" if column == "optimal" else column.replace("_", " ")
+    return grid.finish(explained(what, band, replications), environment_notes(cells))
 
 
 def _guaranteed(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
@@ -90,6 +91,9 @@ def _draw_panel(
         upper[f"upper bound of {facts.agent}"] = float(height[-1])
         panel.plot(facts.checkpoints, height, **upper_line(facts.agent, labels.index(facts.agent)))
     panel.set_ylabel(axis_name(column, cells[0]))
+    if column == "optimal":
+        panel.set(ylabel="% optimal action", ylim=(None if "y" in log else 0, 1.02))
+        panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
     log_t, log_y = log_axes(log, "x" if column == "regret" and stationary(cells[0].bound) else "")
     time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)
     if log_y and any(middle[-1] > 0 for middle in shown.values()):

@@ -44,8 +44,8 @@ def draw_spreading(
     bands = {facts.cell: over_time(opened, facts, band, "holders") for facts in cells}
     cells = [facts for facts in cells if bands[facts.cell].replications]
     need_replications(cells)
-    labels = chosen.agent_labels
-    grid = Grid.of(list(by_environment(cells)), labels)
+    labels = chosen.colour_order
+    grid = Grid.of(list(by_environment(cells)), chosen.agent_labels)
     for environment, here in by_environment(cells).items():
         panel = grid.panels[environment]
         shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in here}

@@ -1,0 +1,83 @@
+"""Figures for a paper: own axes, labels after the run, mathematics, no bound, and one colour for an agent."""
+
+import pytest
+from matplotlib.colors import to_hex
+from matplotlib.figure import Figure
+
+from bandits import Experiment, agent, environment
+from bandits.cli import main
+from bandits.errors import BadParameter
+from bandits.runs import start
+from bandits.runs.in_process import play_here
+from bandits.scheduler.settings import Settings
+
+STUDY = Experiment(
+    name="paper",
+    environments=[environment("bernoulli", means=[0.3, 0.6])],
+    agents=[agent("ucb1", c=1.0), agent("ucb1", c=2.0), agent("uniform")],
+    horizon=50,
+    replications=4,
+    extras=("pulls",),
+)
+
+
+@pytest.fixture(scope="module")
+def log():
+    return play_here(STUDY)
+
+
+def legend(axes):
+    return [text.get_text() for text in axes.get_legend().get_texts()]
+
+
+@pytest.mark.parametrize("kind", ["regret", "ratio", "distribution", "difference", "allocation"])
+def test_every_kind_draws_into_own_axes_and_leaves_the_rest_of_the_figure(log, kind):
+    figure = Figure()
+    other, own = figure.add_subplot(), figure.add_axes((0.5, 0.5, 0.4, 0.4))
+    assert log.plot(kind, ax=own) is figure
+    assert own.has_data() and legend(own) and not other.has_data()
+    assert not figure.legends and not figure.get_suptitle() and not figure.get_label()
+
+
+@pytest.mark.parametrize("kind", ["regret", "ratio", "distribution", "allocation"])
+def test_an_agent_keeps_its_colour_in_a_selection(log, kind):
+    third_colour = "#009e73"
+    for figure in (log.plot(kind, agents=["uniform"]), log.select(["uniform"]).plot(kind, labels={"uniform": "U"})):
+        (axes,) = figure.axes
+        used = {to_hex(line.get_color()) for line in axes.lines} | {to_hex(bar.get_facecolor()) for bar in axes.patches}
+        assert third_colour in used and "#0072b2" not in used
+
+
+def test_labels_mathematics_and_no_bound(log):
+    labels = {"ucb1": "UCB", "uniform": r"$\varepsilon = 1$"}
+    plain, typeset = Figure().subplots(2)
+    log.plot(ax=plain, labels=labels)
+    log.plot(ax=typeset, labels=labels, math=True, bound=False, agents=["ucb1(c=2)", "uniform"])
+    assert legend(plain)[:3] == ["UCB(c=1)", "UCB(c=2)", r"\$\varepsilon = 1\$"] and "bound" in legend(plain)[3]
+    assert legend(typeset) == ["UCB(c=2)", r"$\varepsilon = 1$"]
+    assert log.relabel({"ucb1(c=2)": "UCB1"}).summary()["agent"].tolist() == ["ucb1(c=1)", "UCB1", "uniform"]
+
+
+@pytest.mark.parametrize(
+    ("choices", "message"),
+    [
+        ({"labels": {"ucb": "UCB"}}, "is called 'ucb'. Did you mean"),
+        ({"labels": {"ucb1(c=1)": "uniform"}}, "would both be called 'uniform'"),
+        ({"labels": ["UCB"]}, "labels must map names"),
+        ({"labels": {"uniform": r"$\epsylon$"}, "math": True}, r"cannot typeset .*epsylon"),
+        ({"ax": Figure()}, "ax must be Axes"),
+        ({"ax": Figure().subplots(2)}, "has 1 panel, but ax has 2"),
+    ],
+)
+def test_bad_choices_get_one_line(log, choices, message):
+    with pytest.raises(BadParameter, match=message) as error:
+        log.plot(**choices)
+    assert "\n" not in str(error.value)
+
+
+def test_the_command_line_has_the_same_choices(tmp_path):
+    start(STUDY, tmp_path / "run", Settings(backend="serial"))
+    out = tmp_path / "regret.svg"
+    with pytest.raises(SystemExit) as end:
+        main(["plot", str(tmp_path / "run"), "--label", "ucb1(c=2)=$c=2$", "--math", "--no-bound", "--out", str(out)])
+    assert not end.value.code and "<!-- $c=2$ -->" in out.read_text() and "Robbins" not in out.read_text()
