@@ -25,6 +25,7 @@ SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "docs/stochastic.md": {
         "bandits choose": "bandits choose --workers 1",  # as every page, beside others
         "bandits run quickstart": "bandits run quickstart --smoke",
+        "bandits run sutton_barto": "bandits run sutton_barto --smoke --agents ucb1",
         "--horizon 10000 --replications 200": "--horizon 300 --replications 4",
     },
     snippets.ROOT / "docs/side-observations.md": {
