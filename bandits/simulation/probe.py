@@ -111,7 +111,14 @@ class _Enough(BaseException):
     """Ends a play: no `Exception`, which would be reported as a failure."""
 
 
-def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tuple[float, float] | None = None) -> None:
+def probe(
+    play: Play,
+    replications: int,
+    n_arms: int,
+    rounds: int,
+    rewards: tuple[float, float] | None = None,
+    gaps: bool = True,
+) -> None:
     """Refuse an agent or environment whose replications do not keep apart.
 
     Args:
@@ -120,6 +127,7 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
         n_arms: Number of arms. The batch gets another size, so that swapped axes show.
         rounds: How many to look at.
         rewards: Interval that holds the rewards, as the environment declares it.
+        gaps: Whether the regret of a round is a gap, which cannot be negative.
 
     Raises:
         PlayError: One line with the likely cause and the remedy.
@@ -130,7 +138,7 @@ def probe(play: Play, replications: int, n_arms: int, rounds: int, rewards: tupl
     together = _Witness(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards).watch(play, rounds)
     rounds = together[pairs[0]][-1].t
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
-    if (regrets <= 0).all() and (regrets < -1e-9).any():
+    if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
     for first in pairs:
         note = _difference(together, _Witness(first, 2, [first], apart=True).watch(play, rounds))

@@ -117,6 +117,12 @@ def test_agents_that_assume_a_scale_say_so_unless_they_are_given_one():
         given.build(unknown, Streams())
 
 
+def test_a_simulation_warns_of_the_scale_once_and_not_in_every_batch():
+    with pytest.warns(UserWarning, match="UCB1 assumes .* got Poisson rewards") as seen:
+        simulate(environment("arms", family="poisson", means=[2, 1]), agent("ucb1"), horizon=5, replications=3000)
+    assert len(seen) == 1
+
+
 @pytest.mark.parametrize("name", ["imed", "thompson_jeffreys", "rb_sda"])
 def test_a_saved_policy_keeps_the_family_and_what_it_has_learnt(name: str, tmp_path):
     def serve(policy: Policy, n: int) -> list[int]:

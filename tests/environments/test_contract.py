@@ -27,6 +27,7 @@ from environment_examples import (
 
 from bandits import Bound, Context, Problem
 from bandits.errors import BadParameter
+from bandits.protocol import Traits
 from bandits.registry import Entry, lookup
 from bandits.simulation.specs import Spec
 
@@ -57,7 +58,7 @@ def pays_its_mean(spec: Spec) -> bool:
 def has_plan(spec: Spec) -> bool:
     """Regret is measured against a plan for many rounds or players, and single numbers can be below 0."""
     env = build(spec)
-    return env.problem.budgets is not None or collide(env.problem) or not getattr(env, "regret_is_gap", True)
+    return env.problem.budgets is not None or collide(env.problem) or not Traits.of(env).regret_is_gap
 
 
 def shows_others(spec: Spec) -> bool:

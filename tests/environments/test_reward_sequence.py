@@ -44,6 +44,12 @@ def test_a_function_sees_the_earlier_arms_of_its_own_replication():
     assert regrets(environment("spoil_the_last"), [0, 0, 0, 0], [0, 1, 0, 1]) == [[0, 1, 2, 3], [0, 0, -1, -1]]
 
 
+def test_regret_that_only_falls_is_not_taken_for_a_slip_of_the_sign():
+    """UCB1 alternates here, and wins every round; each fixed arm wins the first, and every second one after it."""
+    register_adversary("no_repeats", n_arms=2)(lambda t, actions: [t == 1 or actions[-1] != k for k in (0, 1)])
+    assert simulate(environment("no_repeats"), agent("ucb1"), horizon=21, replications=4).summary().regret[0] == -10
+
+
 def test_an_adversary_who_predicts_ucb1_gives_it_linear_regret_but_not_exp3():
     """UCB1 is deterministic: a table that pays all arms but its choice costs it T / 2 or more. Exp3 has its bound."""
     horizon = 2000
