@@ -14,6 +14,7 @@ import numpy as np
 from .._text._csv_cells import csv_cell
 from .._text.numbers import number
 from ..analysis.results import pairs, summaries
+from ..analysis.results.log import Log
 from ..analysis.results.trials import summaries as trial_summaries
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
@@ -21,7 +22,6 @@ from ..errors import BadParameter, RunFolderError, did_you_mean
 if TYPE_CHECKING:
     import pandas as pd
 
-    from ..analysis.results.log import Log
     from ..analysis.results.trial_log import NeuralLog
 
 __all__ = ["FORMATS", "NEURAL_TABLES", "TABLES", "as_csv", "as_latex", "latex_text", "write_table"]
@@ -78,6 +78,8 @@ def write_table(
         raise BadParameter(f"--at does not work with the table '{name}'")
     if column is not None and name not in _OF_ONE_COLUMN:
         raise BadParameter(f"--column does not work with the table '{name}'")
+    if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
+        column = opened.column(column)  # it prints one column, so the leading one
     table = tables[name](opened, at, column)
     try:
         if out is None:

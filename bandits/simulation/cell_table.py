@@ -67,7 +67,7 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
         "fewest_samples": _fewest_samples(cell, environment, share),
         "regret_unknown": traits.regret_unknown or None,
         "note": traits.note,
-        "metric": traits.metric,
+        "metric": traits.leading_metric,
     }
 
 

@@ -83,7 +83,7 @@ class Labels(FromTable):
 
     examples = ({"side": 8, "sd": 0.1},)
     regret_unknown = True  # there is nothing to gain by a label itself
-    metric = "error"
+    leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
 
     def __init__(

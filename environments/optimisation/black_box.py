@@ -93,7 +93,7 @@ class Minimised(BaseEnvironment):
 
     def __init__(self, streams: Streams, function: Function, sd: float) -> None:
         at_least("sd", sd, 0)
-        self.metric = "lowest" if function.best is None else "simple_regret"
+        self.leading_metric = "lowest" if function.best is None else "simple_regret"
         self._function, self._sd, self._noise, size = function, sd, streams.reward, streams.size
         box = np.array(list(function.box.values()), dtype=np.float64)
         start = box.mean(axis=1) if function.best is None else np.array(function.best)

@@ -10,7 +10,9 @@ import numpy as np
 from ...numerics.arrays import FloatArray
 from .cells import CellInfo
 
-__all__ = ["Derivation", "derivation"]
+__all__ = ["DERIVED", "Derivation", "derivation"]
+
+DERIVED = ("reward_per_round", "average_reward", "simple_regret")
 
 
 class Derivation(NamedTuple):
@@ -34,7 +36,7 @@ def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> D
     metric, t = column.removesuffix(spread), facts.checkpoints
     if metric == "optimal" and (n_learners := facts.n_learners) is not None:
         return Derivation(column, lambda count: count / n_learners)
-    if metric not in ("reward_per_round", "average_reward", "simple_regret") or stored(column):
+    if metric not in DERIVED or stored(column):
         return None
     if metric == "average_reward":
         return Derivation(f"reward{spread}", lambda total: total / t)

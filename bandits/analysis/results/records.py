@@ -22,7 +22,7 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
-from ._derived import derivation
+from ._derived import DERIVED, derivation
 from .cells import CellInfo
 from .grouping import grouped
 from .one_log import pseudo_values
@@ -168,9 +168,8 @@ class Records:
             )
         try:
             return self._reader.values(facts, column, at)
-        except NotLogged:
-            if not self._only_others_log(facts, column):
-                raise
+        except NotLogged as error:
+            self._refuse_unless_others_log(facts, column, error)
             return np.zeros(0, dtype=np.int64), np.zeros((0, facts.checkpoints.size) if at is None else 0)
 
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
@@ -273,10 +272,15 @@ class Records:
         """Like that of the reader, and empty where only other cells have the column."""
         try:
             return self._reader.outline(facts, column)[1]
-        except NotLogged:
-            if not self._only_others_log(facts, column):
-                raise
+        except NotLogged as error:
+            self._refuse_unless_others_log(facts, column, error)
             return Outline.joined((), facts.checkpoints.size)
+
+    def _refuse_unless_others_log(self, facts: CellInfo, column: str, error: NotLogged) -> None:
+        """Raise the error of a missing column, with the metrics that can be derived."""
+        if not self._only_others_log(facts, column):
+            derived = ", ".join(name for name in DERIVED if self.logs(facts, name))
+            raise NotLogged(f"{error}; derived metrics: {derived}") from None
 
     def _only_others_log(self, facts: CellInfo, column: str) -> bool:
         """Whether a cell lacks a column because of its agent: what every agent logs is missing for another reason."""

@@ -86,6 +86,7 @@ def test_inverse_propensities_of_a_trace_average_to_one_for_each_arm(spec, shuff
 
 def test_a_propensity_is_one_without_randomness_and_unknown_where_it_is_not_stated():
     assert (table(trace(agent("ucb1")), "propensity") == 1.0).all()
+    assert (table(trace(agent("uniform")), "propensity") == 0.25).all()
     assert np.isnan(table(trace(agent("thompson_beta")), "propensity")).all()
     with pytest.raises(BadParameter, match="actions of a trace have no mean"):
         play_here(STUDY.replace(extras="trace", block=4))
@@ -115,3 +116,8 @@ def test_a_run_without_the_column_optimal_verifies_resumes_and_merges(tmp_path, 
     assert load(old).summary()["regret"].item() == load(new).summary()["regret"].item()
     row = load(old).summary(column="optimal").iloc[0]
     assert (row["replications"], row["optimal"]) == (4, table(load(new), "optimal")[8:, -1].mean())
+
+
+def test_a_misspelt_metric_gets_the_list():
+    with pytest.raises(NotLogged, match=r"no column 'reward_per_step'.*optimal; derived metrics: reward_per_round"):
+        play_here(STUDY).summary(column="reward_per_step")
