@@ -32,7 +32,7 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
     environment = cell.build_environment(Streams(cell.seed, 2))
     traits, n_learners = Traits.of(environment), environment.problem.n_learners
     if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
-        raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Leave out --log summary")
+        raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Use --log full, not --log summary")
     if "trace" in cell.extras and environment.problem.box is not None:
         raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
     share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
