@@ -2,7 +2,7 @@
 
 __version__ = "0.3.0"
 
-_SAME_NUMBERS = {"0.3.0": "0.2.0"}  # a release, and the earliest one that gives each cell the same numbers
+_SAME_NUMBERS = {"0.3.0": "0.2.0"}  # a release, and the earliest one with the same rewards and regrets for each key
 
 
 def _first_with_its_numbers(version: str | None) -> str | None:
