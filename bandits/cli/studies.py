@@ -348,11 +348,12 @@ def predict(
     Example: bandits predict settings.csv --label strength --count 50 --out predicted.csv
     """
     from ..applications.active_learning.predict import predict as study
+    from .export import as_csv
 
     result = study(data, label=label, count=count, degree=degree, features=_columns(features), decimal=decimal)
     if out is not None and result.predicted is not None:
         try:
-            result.frame.to_csv(out, index=False)
+            out.write_text(as_csv(result.frame), encoding="utf-8")
         except OSError as error:
             raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
     _print(result.as_json(), result.lines, as_json)

@@ -112,7 +112,10 @@ def _variant(table: Table, rest: list[str], reading: Reading) -> str:
         ranked = [best, *rivals]
     answers = [reading.naming(variant=name) for name in ranked or ["NAME"]]
     if len(wide := [name for name in rest if is_number(frame[name]) and not is_id(table, name)]) > 1:
-        answers += [reading.naming(variant="+".join(wide))] * (set(ranked) <= set(wide) and len(wide) <= MOST_CODES)
+        sizes = frame[wide].astype(float).abs().max()
+        are_alike = len({is_yes_no(frame[name]) for name in wide}) == 1 and sizes.max() <= 100 * sizes.min()
+        if are_alike and set(ranked) <= set(wide) and len(wide) <= MOST_CODES:
+            answers.append(reading.naming(variant="+".join(wide)))
     raise _which(table, "says which variant a visitor saw", ranked, reading, answers)
 
 
@@ -154,6 +157,8 @@ def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict
         return dict(roles)
     example = next(iter(_amounts(table, rest)), "NAME")
     open_roles = [(role, example) for role in ("conversions", "revenue", "mean")[: 3 - per_visitor]]
+    if example != "NAME" and (frame[example] % 1 > 0).any():  # fractions count nobody
+        open_roles, what = open_roles[:0:-1], "is the metric of the test"
     raise _which(table, what, candidates, reading, [reading.naming(**dict([role])) for role in roles or open_roles])
 
 

@@ -19,7 +19,7 @@ from .questions import Goal, Reading
 from .rows import Rows, combined, crossed, reshaped
 from .strata import Period, alternates, find_period, find_strata
 from .totals import count_once, keep_variants, refuse_several_tests
-from .units import Unit, describe, find_unit, join_visits, row_as_unit, unit_of_totals
+from .units import Unit, describe, find_unit, join_visits, row_as_unit, rows_are_drawn, unit_of_totals
 
 
 @dataclass(frozen=True)
@@ -123,9 +123,9 @@ def design_of(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) 
     if unit is None and period is not None and alternates(period, sample):
         unit = Unit(period.column, period.number, is_nested=True)
     assigned = _assigned(sample, unit)
-    if unit is None and rows.are_totals and (by_row := row_as_unit(rows, sample)) is not None:
+    if unit is None and rows.are_totals and (by_row := row_as_unit(rows, sample)) and rows_are_drawn(rows, sample):
         assigned = _assigned(sample, by_row)  # if rows are users, chance changes the split more than visitors suggest
-    strata = find_strata(rows, sample, period, assigned, unit.column if unit else None) if stratify else {}
+    strata = find_strata(rows, sample, period, assigned, unit) if stratify else {}
     levels = [*strata.values(), *([unit.number] if unit and unit.is_stratum else [])]
     sample = replace(sample, stratum=combined(levels))
     if unit is None and rows.are_totals:
@@ -161,5 +161,8 @@ def labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Ro
     """Rows whose variants and ids are as they were written: 2.1 and 2.10 are two."""
     labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
     labels += [name for name in unused(table, columns) if names.IDENTIFIER.search(names.phrase(name))]
+    if "visitors" in columns:  # parts of a test, such as releases
+        spelt = [name for name in unused(table, columns) if name in table.labels]
+        labels += [name for name in spelt if table.as_written(name).nunique() > table.frame[name].nunique()]
     frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
     return Rows(reshaped(table, frame), columns, reading=reading)

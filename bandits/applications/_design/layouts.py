@@ -64,7 +64,9 @@ def with_visitors(table: Table) -> Table:
     """A contingency table, with columns such as "click" and "no click", as visitors and conversions."""
     frame = table.frame
     counts = [name for name in frame.columns if frame[name].dtype.kind in "iu" and not is_yes_no(frame[name])]
-    if (yes := names.affirmed(counts)) is None:
+    coded = {phrase(name): name for name in counts} if table.named else {}  # as pandas.crosstab writes them
+    yes: Any = next((coded[one] for zero, one in (("0", "1"), ("false", "true")) if coded.keys() == {zero, one}), None)
+    if (yes := yes or names.affirmed(counts)) is None:
         return table
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
     frame[yes if role_of(str(yes)) or names.is_outcome(str(yes)) else "conversions"] = table.frame[yes]

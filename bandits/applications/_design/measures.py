@@ -32,6 +32,10 @@ def find_goal(rows: Rows) -> Goal:
     if names.LESS_IS_BETTER.search(phrase(f"{name} {yes}")) or (has_placebo and not names.has_direction(name)):
         what = f"cannot tell whether less or more of '{name}' is better"
         raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
+    is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.role_of(name) == "conversions"
+    if is_flag and set(column.dropna().unique()) == {1, 2}:
+        what = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
+        raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
     return "max"
 
 
@@ -70,6 +74,7 @@ def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Samp
         raise rows.question(what, rows.reading.naming(visitors="NAME"))
     name, values = rows.columns[role], rows.numbers(role, empty_is_0=True)
     ask_if_totals(rows, values)
+    _ask_if_frequencies(rows, variant, values)
     if (values > 0).all():
         if is_yes_no(rows.column(role)):
             raise BadParameter(
@@ -94,6 +99,16 @@ def ask_if_totals(rows: Rows, values: FloatArray) -> None:
                 others = {role: column for role, column in totals.columns.items() if role != "revenue"}
                 totals = replace(totals, columns=others | {"conversions": rows.columns["revenue"]})
             raise rows.question(what, rows.reading.naming(visitors="none"), totals)
+
+
+def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> None:
+    """Ask whether a column counts visitors, if each variant has just a row for yes and a row for no."""
+    if "visitors" in rows.reading.columns or len(values) > FEW_ROWS**2 or not is_yes_no(rows.column(rows.outcome)):
+        return
+    counts = [name for name in rows.others() if rows.table.frame[name].dtype.kind in "iu" and name not in keys(rows)]
+    if counts and _are_frequencies(rows, variant, values):
+        what = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
+        raise rows.question(what, rows.reading.naming(visitors=counts[-1]), rows.reading.naming(visitors="none"))
 
 
 def _of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:

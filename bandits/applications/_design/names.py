@@ -59,6 +59,7 @@ ROW_NUMBER = re.compile(r"(?:row )?(?:number|no|nr|n|i|index|idx)|row|unnamed.*|
 TEST_ITEM = _words(r"(?:question|prompt|item|task|example|sample|problem|query|seed|fold|dataset|instance|pair)s?")
 IDENTIFIER = _words(r"id|uid|uuid|key")
 NEGATION = re.compile(r"(?:did |does )?(?:not|non|no|didn t|without|un)\s?(?=\w)")
+NO = {"no", "none", "nein", "non", "não", "nee", "nej", "nie", "нет"}
 TOGETHER = re.compile(r"(?:grand )?totals?|overall|all")
 # As tools call visitors who are in no variant, or in several
 NO_VARIANT = re.compile(
@@ -127,6 +128,6 @@ def affirmed(labels: Iterable[object]) -> object | None:
         return None
     for yes, no in (names, reversed(names)):
         negated = (start := NEGATION.match(no)) and no[start.end() :][:3] == yes[:3]
-        if negated or no in ("no", "none") or (yes.startswith(("succe", "pass")) and no.startswith("fail")):
+        if negated or no in NO or (yes.startswith(("succe", "pass")) and no.startswith("fail")):
             return names[yes]
     return None

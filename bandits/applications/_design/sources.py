@@ -33,13 +33,26 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
             raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
         tables = {str(name): read_table(part, decimal=decimal) for name, part in data.items()}
         return _stacked(tables, "file", some([table.name for table in tables.values()], "and"))
-    sheets = read_sheets(data, decimal)
-    if len(sheets) > 1:
-        first = next(iter(sheets.values()))
-        alike = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == set(first.frame.columns)}
-        if len(alike) > 1 and not _has_variants(first, variant):
-            return _stacked(alike, "sheet", str(data))
+    alike = alike_sheets(data, decimal)
+    if alike and not _has_variants(next(iter(alike.values())), variant):
+        return _stacked(alike, "sheet", str(data))
     return read_table(data, decimal=decimal)
+
+
+def alike_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
+    """The first sheet of a workbook and those with its columns; none unless these are several."""
+    sheets = read_sheets(data, decimal)
+    columns = [set(sheet.frame.columns) for sheet in sheets.values()]
+    alike = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == columns[0]}
+    return alike if len(alike) > 1 else {}
+
+
+def all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:
+    """The rows of all sheets that may continue the first, if `read_results` takes only that; else None."""
+    alike = alike_sheets(data, decimal) if isinstance(data, str | Path) else {}
+    if not alike or not _has_variants(next(iter(alike.values())), variant):
+        return None
+    return _stacked(alike, "sheet", f"{data}, sheets {some([repr(name) for name in alike], 'and')}")
 
 
 def _has_variants(table: Table, variant: str | None) -> bool:

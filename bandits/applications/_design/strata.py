@@ -24,11 +24,12 @@ from .estimates import Sample, compare, error_of
 from .questions import Doubt
 from .rows import Rows, combined, crossed
 from .totals import keys, named_strata
-from .units import BY_CHANCE
+from .units import BY_CHANCE, Unit
 
 MOST_DRIFT = 0.05  # of a variant's share of the visitors from stratum to stratum
 MOST_SHIFT = 0.25  # standard errors by which a smaller drift may move a difference
 MOST_LEVELS = 100  # of numbers that name periods or segments
+FAR = 20  # times their range from 0, numbers are readings of a clock rather than amounts
 BINS = 20  # into which a column of more numbers is cut
 
 
@@ -99,7 +100,7 @@ def alternates(period: Period, sample: Sample) -> bool:
 
 
 def find_strata(
-    rows: Rows, sample: Sample, period: Period | None, assigned: FloatArray, unit: str | None
+    rows: Rows, sample: Sample, period: Period | None, assigned: FloatArray, unit: Unit | None
 ) -> dict[str, IntArray]:
     """The columns within whose entries variants must be compared, with the entry of each row.
 
@@ -108,15 +109,19 @@ def find_strata(
         sample: Its outcomes.
         period: Its periods, if it has any.
         assigned: How many units of randomisation each row stands for, (n,).
-        unit: The column that names units or pairs; it is no stratum.
+        unit: What was randomised, or pairs the rows; only ranges of its numbers can be strata.
     """
     strata = {name: _entries(rows, name) for name in named_strata(rows)}
-    if period is not None and period.column != unit and _split_changes(sample, period.number, assigned):
+    taken = unit.column if unit else None
+    if period is not None and period.column != taken and _split_changes(sample, period.number, assigned):
         strata[period.column] = period.number
     if "stratum" in rows.reading.columns and strata.keys() - {period and period.column}:
         return strata
-    for name in keys(rows) if rows.are_totals else rows.others():
-        if name in (unit, period and period.column) or (levels := _levels(rows, sample, name)) is None:
+    ids = [rows.columns["user"]] if "user" in rows.columns and _is_clock(rows.column("user")) else []
+    if unit and unit.is_nested and taken and not rows.are_totals and _is_clock(rows.table.frame[taken]):
+        taken = None  # units may be numbered as they came
+    for name in keys(rows) if rows.are_totals else rows.others() + ids:
+        if name in (taken, period and period.column) or (levels := _levels(rows, sample, name)) is None:
             continue
         known = replace(sample, stratum=combined(list(strata.values())))
         finer = combined([known.strata, levels])
@@ -145,15 +150,34 @@ def _levels(rows: Rows, sample: Sample, name: str) -> IntArray | None:
     column = rows.table.frame[name]
     if rows.are_totals:
         return rows.levels(name)
+    if _is_clock(column):
+        entries = _entries(rows, name)
+        return None if _numbers_sorted_rows(column, entries, sample.variant) else entries
     if names.is_outcome(name):
         return None
-    if is_number(column) and not column.is_monotonic_increasing and _is_measured(column):
+    if is_number(column) and _is_measured(column):
         visitors = [group.n for group in sample.groups]
         if split_p(visitors, [1] * len(visitors)) >= BY_CHANCE:  # nothing else suggests that the split changed
             return None
     if not is_number(column) and 2 * column.nunique() > len(column) and not holds_times(rows.table, name):
         return None
     return _entries(rows, name)
+
+
+def _is_clock(column: Any) -> bool:
+    """Whether numbers may count time, whatever they are called: they are in order, or far from 0 like Unix times."""
+    if not is_number(column) or column.nunique() <= MOST_CODES:
+        return False
+    is_ordered = column.is_monotonic_increasing or column.is_monotonic_decreasing
+    return bool(is_ordered or column.min() > FAR * (column.max() - column.min()))
+
+
+def _numbers_sorted_rows(column: Any, entries: IntArray, variant: IntArray) -> bool:
+    """Whether rows were numbered after they were sorted: variants then take turns far more rarely than by chance."""
+    first = np.unique(column.to_numpy(dtype=float), return_index=True)[1]  # of each number, in their order
+    seen = crossed(entries[first], variant[first])
+    by_chance = (seen.sum(axis=0) - (seen**2).sum(axis=0) / seen.sum(axis=0)).sum()
+    return bool(np.count_nonzero(np.diff(variant[first])) < by_chance / 2)
 
 
 def _is_measured(column: Any) -> bool:

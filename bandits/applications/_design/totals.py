@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 import numpy as np
@@ -81,10 +82,14 @@ def _is_count(rows: Rows, name: str) -> bool:
 
 def count_once(rows: Rows) -> None:
     """Leave each visitor of a table of totals in one row."""
+    _drop_copies(rows)
     for name in keys(rows):
         variant = rows.levels(rows.columns["variant"])
         if (total := _total_level(rows, name, variant)) is not None:
-            visitors, label = rows.numbers("visitors"), rows.table.frame[name][total].iloc[0]
+            visitors, label = (
+                rows.numbers("visitors"),
+                rows.table.frame[name][total].astype(object).fillna("empty").iloc[0],
+            )
             if visitors[total].sum() == visitors[~total].sum():
                 rows.keep(~total, f"where '{name}' is {label}, the total of the others")
             else:
@@ -96,6 +101,17 @@ def count_once(rows: Rows) -> None:
         if not (is_planned or np.ptp(seen, axis=1).any() or name in named_strata(rows)):
             raise _several(rows, name, "has the same visitors for each of its entries")
     _take_differences(rows)
+
+
+def _drop_copies(rows: Rows) -> None:
+    """Leave out copies of rows, as overlapping exports have them, if each variant then has one row in each part."""
+    copies = rows.table.frame.duplicated([*rows.columns.values(), *rows.others()]).to_numpy()
+    if not copies.any() or not (parts := keys(rows)):
+        return
+    visitors = rows.numbers("visitors")[copies]
+    is_chance = np.median(visitors) < ROUND or (visitors % ROUND == 0).all()
+    if not is_chance and np.bincount(rows.levels(rows.columns["variant"], *parts)[~copies]).max() == 1:
+        rows.keep(~copies, "that repeat others")
 
 
 def _sums(rows: Rows) -> list[str]:
@@ -165,11 +181,16 @@ def _counts_time(rows: Rows, name: str) -> bool:
 
 
 def _in_time(rows: Rows, series: IntArray, visitors: FloatArray) -> IntArray:
-    """Row numbers by series, and within each by date; without dates in the table's order, forwards or backwards."""
+    """Row numbers by series, and within each by date; else in the table's order, its reverse, or by period number."""
     position = np.arange(len(series))
     dated = (name for name in rows.others() if holds_times(rows.table, name))
     if (name := next(dated, None)) is not None:
         position = time_readings(rows.table, name)[0].rank(method="first", na_option="bottom").to_numpy()
-    elif (own := visitors[series == 0])[0] > own[-1]:
+        return np.lexsort((position, series))
+    steps = np.diff(visitors[series == 0])
+    if (steps <= 0).all() and steps.any():
         position = -position
+    elif (steps < 0).any() and (name := next((key for key in keys(rows) if _counts_time(rows, key)), None)):
+        numbers = [tuple(map(int, re.findall(r"\d+", str(label)))) for label in rows.table.frame[name]]
+        position = np.argsort(sorted(range(len(numbers)), key=numbers.__getitem__))
     return np.lexsort((position, series))

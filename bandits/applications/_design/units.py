@@ -117,24 +117,48 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
     nested, pairing = [], []
     for name in rows.others():
         is_result = is_number(frame[name]) and names.is_outcome(name) and not names.IDENTIFIER.search(phrase(name))
-        if not rows.is_label(name) or is_result or not frame[name].dropna().duplicated().any():
+        if is_result or not frame[name].dropna().duplicated().any():
             continue
-        number = _ids(frame[name])
-        counts = crossed(number, sample.variant)
-        if name != period and _is_nested(counts):
-            nested.append(Unit(name, number, is_nested=True))
-        elif not rows.are_totals and _are_pairs(counts):
+        number, filled = _ids(frame[name]), frame[name].notna().to_numpy()
+        cells = crossed(number, sample.variant)
+        counts = cells[:, : number[filled].max() + 1]  # empty cells are no evidence of a design
+        if name != period and (rows.is_label(name) or counts.shape[1] > MOST_SEGMENTS) and _is_nested(counts):
+            nested.append((counts.shape[1], Unit(name, number, is_nested=True)))
+        elif rows.are_totals or not rows.is_label(name):
+            continue
+        elif filled.mean() > 0.5 and counts.any(axis=1).all() and _are_pairs(counts):
             if not names.ROW_NUMBER.fullmatch(phrase(name)) and (name != period or counts.max() == 1):
-                pairing.append(Unit(name, number, is_nested=False, is_stratum=not counts.all()))
-        elif not rows.are_totals and _is_id(rows, name, counts) and _dispersion_p(sample, number) < BY_CHANCE:
+                pairing.append(Unit(name, number, is_nested=False, is_stratum=not cells.all()))
+        elif _is_id(rows, name, counts) and _dispersion_p(sample, number) < BY_CHANCE:
             pairing.append(Unit(name, number, is_nested=False))
-    for unit in sorted(nested, key=lambda unit: unit.number.max()):
-        if unit.number.max() >= MANY_UNITS - 1:
+    for entries, unit in sorted(nested, key=lambda found: found[0]):
+        if _was_randomised(rows, sample, unit, entries):
             return unit
-        what = f"each entry of '{unit.column}' has one variant, so these may be what was randomised"
-        rows.doubts.append(Doubt(what, rows.reading.naming(unit="none"), rows.reading.naming(unit=str(unit.column))))
-        rows.notes.append(what)
     return max(pairing, key=lambda unit: unit.number.max(), default=None)
+
+
+def _was_randomised(rows: Rows, sample: Sample, unit: Unit, entries: int) -> bool:
+    """Whether a column whose entries stay in one variant is the unit. If it may be a property, that is a `Doubt`."""
+    name = str(unit.column)
+    column, is_called_id = rows.table.frame[name], bool(names.IDENTIFIER.search(phrase(name)))
+    each = "each" if (crossed(unit.number, sample.variant) > 0).sum(axis=0).max() == 1 else "nearly every"
+    what = f"{each} entry of '{name}' has one variant, so these may be what was randomised"
+    by_row, by_unit = rows.reading.naming(unit="none"), rows.reading.naming(unit=name)
+    if entries < MANY_UNITS or (is_number(column) and not is_called_id and _lie_apart(column, sample.variant)):
+        rows.doubts.append(Doubt(what, by_row, by_unit))
+        rows.notes.append(what)
+        return False
+    if entries <= MOST_SEGMENTS and not is_called_id and _dispersion_p(sample, unit.number) >= OVERDISPERSED:
+        rows.doubts.append(Doubt(what, by_unit, by_row))  # such as the pages of each variant
+    return True
+
+
+def _lie_apart(column: Any, variant: IntArray) -> bool:
+    """Whether the variants have different ranges of a number, as of a measurement. Randomised ids are interleaved."""
+    filled = column.notna().to_numpy()
+    usual = crossed(column[filled].factorize(sort=True)[0], variant[filled]).argmax(axis=0)
+    by_chance = len(usual) * (1 - ((np.bincount(usual) / len(usual)) ** 2).sum())
+    return bool(np.count_nonzero(np.diff(usual)) < by_chance / 3)
 
 
 def _is_nested(counts: FloatArray) -> bool:
@@ -184,6 +208,12 @@ def row_as_unit(rows: Rows, sample: Sample) -> Unit | None:
     most = 2 if is_yes_no(rows.column(rows.outcome)) else 1  # a row for yes, and one for no
     are_alike = counts.max() > most or (counts > 0).sum(axis=0).mean() < 1.2
     return Unit(None, np.arange(len(sample.size)), is_nested=True) if are_alike else None
+
+
+def rows_are_drawn(rows: Rows, sample: Sample) -> bool:
+    """Whether chance may have given rows of totals their variant: not if each part has equally many of each."""
+    counts = crossed(rows.levels(*keys(rows)), sample.variant)
+    return bool(counts.shape[1] == 1 or (np.ptp(counts, axis=0) == 0).mean() < 0.9)
 
 
 def unit_of_totals(rows: Rows, sample: Sample, period: tuple[str, IntArray] | None) -> Unit | None:

@@ -20,10 +20,11 @@ import numpy as np
 
 from ...analysis.statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ...errors import BadParameter
+from ...io.tables.table import Table
 from .._design.design import find_design
 from .._design.estimates import Pair, error_of
 from .._design.questions import Reading
-from .._design.sources import read_results
+from .._design.sources import all_sheets, read_results
 from .outcomes import Outcomes, outcomes_of
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
@@ -89,6 +90,8 @@ def abtest(
         other = judge(outcomes_of(find_design(table, doubt.other)), alpha=alpha)
         if other.winner != verdict.winner:
             raise design.rows.decisive(doubt, verdict.winner or "no variant", other.winner or "no variant")
+    if table.remarks and (whole := all_sheets(data, decimal, reading.columns.get("variant"))) is not None:
+        _ask_for_sheets(whole, reading, verdict, alpha)
     least, *others = sorted(verdict.variants, key=lambda variant: variant.visitors)
     is_stray = len(others) > 1 and least.visitors < LEAST_SHARE * others[0].visitors
     if is_stray and least.name == verdict.winner and split is None and verdict.doubt is None:
@@ -97,6 +100,19 @@ def abtest(
             "or give the planned shares with --split (in Python split=)"
         )
     return verdict
+
+
+def _ask_for_sheets(whole: Table, reading: Reading, first: Verdict, alpha: float) -> None:
+    """Refuse a workbook whose sheets together have another winner than the first alone."""
+    try:
+        winner = judge(outcomes_of(find_design(whole, reading)), alpha=alpha).winner
+    except BadParameter:  # they are not one test, and a remark names those that were left out
+        return
+    if winner != first.winner:
+        raise BadParameter(
+            f"{whole.name}: {first.winner or 'no variant'} wins on the first, and {winner or 'no variant'} on all "
+            "together. Put the rows that count on the first sheet, and hide the others"
+        )
 
 
 def judge(

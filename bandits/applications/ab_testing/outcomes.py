@@ -131,5 +131,6 @@ def _revenue(design: Design) -> list[str]:
         return []
     has_spread = not rows.are_totals or "squares" in rows.columns
     rest = f"--columns revenue={name} judges by it" if has_spread else "totals do not show whether that is chance"
-    amounts = ", ".join(f"{mean:.4g} with {variant}" for variant, mean in zip(sample.names, means, strict=True))
+    form = ",.0f" if np.abs(means).min() >= 1000 else ".4g"
+    amounts = ", ".join(f"{mean:{form}} with {variant}" for variant, mean in zip(sample.names, means, strict=True))
     return [f"{name} per visitor: {amounts}; {rest}"]

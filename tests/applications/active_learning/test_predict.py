@@ -92,6 +92,13 @@ def test_the_command_writes_the_table_with_its_predictions(alloys, bandits, tmp_
     np.testing.assert_allclose(written.predicted, strength, atol=3)
 
 
+def test_written_text_is_no_formula(alloys, bandits, tmp_path):
+    table, strength = alloys
+    table.assign(strength=pd.Series(strength)[::2], note="=1+1").to_csv(tmp_path / "alloys.csv", index=False)
+    bandits("predict", "alloys.csv", "--count", 12, "--label", "strength", "--out", "all.csv")
+    assert set(pd.read_csv(tmp_path / "all.csv").note) == {"'=1+1"}
+
+
 @pytest.fixture
 def metals():
     """200 settings; the strength is known in a quarter of them, chosen at random."""
