@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import warnings
 from collections import OrderedDict
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Hashable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any, TypeVar
 
 import torch
 from torch import Tensor, nn
 
+from ..errors import PlayError
+from ._snapshot import Snapshot
+from .batch import Batch
 from .randomness import randomness_kept
 
 __all__ = ["ModelCache", "forget_models", "holds_models", "models_on", "size_of"]
@@ -16,6 +21,7 @@ __all__ = ["ModelCache", "forget_models", "holds_models", "models_on", "size_of"
 T = TypeVar("T")
 
 _caches: dict[str, ModelCache] = {}  # by type of device
+_APART = "set at_once = 1 in the trial's class, or change a copy.deepcopy of the model"
 
 
 class ModelCache:
@@ -23,28 +29,99 @@ class ModelCache:
 
     Args:
         limit: Bytes that models may hold together, where tensors that they share count once; a model that is larger on
-            its own is kept until the next is loaded.
+            its own is kept until the next is loaded. Inside `restoring`, the models of the batch are all kept.
     """
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
         self._models: OrderedDict[Hashable, Any] = OrderedDict()
+        self._snapshots: dict[Hashable, Snapshot] = {}
+        self._lost: dict[Hashable, dict[int, Tensor]] = {}  # checksums of tensors that could not be restored
+        self._lent: dict[Hashable, Snapshot] | None = None  # inside `restoring`: the models that were handed out
+        self._shared = False  # whether several replications use them
 
     def get(self, key: Hashable, load: Callable[[], T], device: torch.device) -> T:
-        """Return the model of that key on the device, loaded if need be, for use without training.
+        """Return the model of that key on the device, loaded if need be.
 
         Initial weights that ``load`` draws without a generator of its own are the same in every process. Whatever has
         ``to``, ``eval`` and ``requires_grad_``, as a `torch.nn.Module` has, is moved, set to evaluation and frozen.
+
+        Raises:
+            PlayError: Inside `restoring`, the model was changed and cannot be had as it was loaded.
         """
         full_key = (key, str(device))
         if full_key not in self._models:
             with randomness_kept(device, seed=0):
                 self._models[full_key] = _ready(load(), device)
-            while len(self._models) > 1 and self.held > self.limit:
-                self._models.popitem(last=False)
+            unused = [other for other in self._models if other != full_key and other not in (self._lent or ())]
+            while unused and self.held > self.limit:
+                self._forget(unused.pop(0))
         self._models.move_to_end(full_key)
         model: T = self._models[full_key]
+        if self._lent is None:
+            return model
+        if full_key not in self._lent:
+            self._lent[full_key] = self._snapshots.get(full_key) or self._snapshot(full_key)
+            self._lent[full_key].watch()
+        elif self._shared and self._lent[full_key].trained():
+            raise PlayError(
+                f"batch.model({key!r}) is asked for again after it was changed, and the replications of a batch share "
+                f"it: {_APART}"
+            )
         return model
+
+    @contextmanager
+    def restoring(self, replications: int) -> Iterator[None]:
+        """Run a batch of so many replications, then undo its changes to the models that it got, even if it fails."""
+        lent: dict[Hashable, Snapshot] = {}
+        self._lent, self._shared, known = lent, replications > 1, set(self._snapshots)
+        try:
+            yield
+        finally:
+            self._lent = None
+            try:
+                self._restore(lent, known)
+            except BaseException:
+                self.clear()
+                raise
+
+    def _snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
+        lost = self._lost.get(full_key, {})
+        snapshot = Snapshot(self._models[full_key], (Batch, ModelCache), copied=lost)
+        now = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
+        if not all(position in now and torch.equal(now[position], checksum) for position, checksum in lost.items()):
+            raise PlayError(
+                f"batch.model({full_key[0]!r}) was changed in place, and its function does not return the first "
+                "weights again: let it build a new model in each call, or change a copy.deepcopy of the model"
+            )
+        self._snapshots[full_key] = snapshot
+        return snapshot
+
+    def _restore(self, lent: dict[Any, Snapshot], known: set[Hashable]) -> None:
+        """Restore models, those with older snapshots last: models may share parts, which a newer one saw changed."""
+        new = [full_key for full_key in lent if full_key not in known]
+        notes = []
+        if self._shared:
+            notes = [
+                f"batch.model({key!r}) was changed, and the replications of a batch share it: {_APART}"
+                for (key, _), snapshot in lent.items()
+                if snapshot.trained()
+            ]
+        for full_key in [*reversed(new), *(full_key for full_key in lent if full_key in known)]:
+            if (lost := lent[full_key].restore()) is not None:
+                self._lost[full_key] = self._lost.get(full_key, {}) | lost
+                self.clear()  # others may share the tensors
+                cause = "was changed in place without gradients" if lost else "has lazy modules"
+                notes.append(f"batch.model({full_key[0]!r}) {cause}, and is loaded again: change a copy.deepcopy of it")
+        for full_key in new if len(lent) > 1 else ():
+            if lent[full_key].differs():  # it was made by changing another model, and will be made so again
+                self._forget(full_key)
+        for note in notes:
+            warnings.warn(note, stacklevel=1)
+
+    def _forget(self, full_key: Hashable) -> None:
+        self._models.pop(full_key, None)
+        self._snapshots.pop(full_key, None)
 
     def __len__(self) -> int:
         """Number of models."""
@@ -52,12 +129,13 @@ class ModelCache:
 
     @property
     def held(self) -> int:
-        """Bytes held."""
-        return size_of(list(self._models.values()))
+        """Bytes held, with the copies that restore models."""
+        return size_of(list(self._models.values())) + sum(snapshot.size for snapshot in self._snapshots.values())
 
     def clear(self) -> None:
         """Forget all models."""
         self._models.clear()
+        self._snapshots.clear()
 
 
 def models_on(device: torch.device, share: float) -> ModelCache:
@@ -88,7 +166,7 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
         return 0
     seen.add(id(model))
     if isinstance(model, Tensor):
-        return 0 if model.is_meta else model.numel() * model.element_size()
+        return 0 if nn.parameter.is_lazy(model) or model.is_meta else model.numel() * model.element_size()
     parts: Iterable[Any] = ()
     if isinstance(model, nn.Module):
         parts = (*model.parameters(), *model.buffers())

@@ -10,7 +10,7 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
 from importlib import metadata
@@ -260,8 +260,9 @@ class TrialJob(Job):
             batch = Batch(
                 self.cell.seed, replications, device, models, label=self.label, kept=checkpoint, tell=listeners
             )
+            restored = nullcontext() if self.built_in else models.restoring(size)  # built-in trials only read them
             try:
-                with randomness_kept(device, batch.torch_seeds[0]):
+                with randomness_kept(device, batch.torch_seeds[0]), restored:
                     self.cell.trial.build().run(batch)
             except (Exception, SystemExit) as error:
                 if _out_of_memory(error):

@@ -1,0 +1,238 @@
+"""Snapshot of a cached model, from which it is restored in place after a trial has changed it.
+
+It has a shallow copy of every container and object in the model, and so its submodules, hooks, train mode and
+configuration. Tensors are copied only up to `COPIED` bytes. The others have a checksum, and are copied when their first
+gradient arrives, which is before an optimiser changes them: a large frozen model is held once.
+"""
+
+from __future__ import annotations
+
+import gc
+import logging
+import operator
+import random
+from collections import deque
+from collections.abc import Callable, Collection, Iterator
+from functools import partial
+from itertools import chain
+from threading import Thread
+from types import FunctionType, MethodType, ModuleType
+from typing import Any
+
+import numpy as np
+import torch
+from torch import Tensor, nn
+
+COPIED = 32 * 2**20  # bytes per model
+_COLUMNS = 1021  # of a checksum; a prime, so that rows of weights that change places are noticed
+_PLAIN = frozenset({str, int, float, bool, bytes, type(None)})
+_OF_THE_PROCESS = (type, ModuleType, logging.Logger, Thread)
+
+
+class Snapshot:
+    """The state of a model: of all that can be reached through containers and attributes.
+
+    Args:
+        model: A module, a tensor, or any object that holds them, such as a pipeline.
+        outside: Classes whose instances are no part of a model, even if it refers to them.
+        copied: Positions in `tensors` to copy now, whatever their size.
+
+    Attributes:
+        tensors: The state of each tensor, in an order that depends on the structure of the model alone.
+    """
+
+    def __init__(self, model: Any, outside: tuple[type, ...] = (), copied: Collection[int] = ()) -> None:
+        self.tensors: list[TensorState] = []
+        self._contents: list[tuple[Any, list[Any]]] = []
+        self._classes: list[tuple[nn.Module, type]] = []
+        self._resets: list[Callable[[], object]] = []
+        self._layers: list[tuple[nn.Module, list[nn.Module]]] = []
+        self._lazy = False
+        for part in _parts(model, _OF_THE_PROCESS + outside):
+            self._record(part)
+        room = COPIED
+        for state in sorted(self.tensors, key=lambda state: (isinstance(state.tensor, nn.Parameter), state.size)):
+            room -= state.size  # buffers first: they change without a gradient
+            if room >= 0:
+                state.keep()
+        for position in copied:
+            if position < len(self.tensors):
+                self.tensors[position].keep()
+
+    def _record(self, part: Any) -> None:
+        if isinstance(part, dict | list | set | deque):
+            self._contents.append((part, _items(part)))
+        elif isinstance(part, Tensor):
+            if nn.parameter.is_lazy(part):
+                self._lazy = True
+            elif not part.is_meta:
+                self.tensors.append(TensorState(part))
+        elif isinstance(part, nn.Module):
+            self._classes.append((part, type(part)))  # a parametrisation replaces the class
+            self._layers.append((part, list(part.children())))
+        elif isinstance(part, np.ndarray) and part.flags.writeable and part.flags.c_contiguous:
+            if part.dtype.kind in "bif" and part.dtype.isnative and part.itemsize <= 8:
+                self.tensors.append(TensorState(torch.from_numpy(part)))
+        elif isinstance(part, torch.Generator):
+            self._resets.append(partial(part.set_state, part.get_state()))
+        elif isinstance(part, np.random.Generator):
+            self._resets.append(partial(setattr, part.bit_generator, "state", part.bit_generator.state))
+        elif isinstance(part, np.random.RandomState):
+            self._resets.append(partial(part.set_state, part.get_state()))
+        elif type(part) is random.Random:
+            self._resets.append(partial(part.setstate, part.getstate()))
+
+    @property
+    def size(self) -> int:
+        """Bytes of the copies."""
+        return sum(state.size for state in self.tensors if state.copy is not None)
+
+    def watch(self) -> None:
+        """Until `restore`, copy each tensor when it gets a gradient."""
+        for state in self.tensors:
+            state.watch()
+
+    def trained(self) -> bool:
+        """Whether values of tensors have changed, or submodules were added or replaced."""
+        replaced = any(not _same(list(module.children()), layers) for module, layers in self._layers)
+        return replaced or any(state.changed() for state in self.tensors)
+
+    def differs(self) -> bool:
+        """Whether the model is in another state, in any respect."""
+        return (
+            any(not _same(_items(container), items) for container, items in self._contents)
+            or any(state.tensor.requires_grad != state.requires_grad for state in self.tensors)
+            or self.trained()
+        )
+
+    def restore(self) -> dict[int, Tensor] | None:
+        """Put the model back into this state.
+
+        Returns:
+            None if that succeeded. Otherwise the checksums of the tensors that changed and have no copy, by position.
+        """
+        for module, kind in self._classes:
+            if type(module) is not kind:
+                module.__class__ = kind
+        for container, items in self._contents:
+            if not _same(_items(container), items):
+                _refill(container, items)
+        for reset in self._resets:
+            reset()
+        lost = {position: state.checksum for position, state in enumerate(self.tensors) if not state.restore()}
+        return lost if lost or self._lazy else None
+
+
+class TensorState:
+    """The memory, gradient and hooks of a tensor, the checksum of its values, and perhaps their copy."""
+
+    def __init__(self, tensor: Tensor) -> None:
+        self.tensor, self.requires_grad, self._leaf = tensor, tensor.requires_grad, tensor.is_leaf
+        self._data, self._grad = tensor.data, tensor.grad if tensor.is_leaf else None
+        self._hooks = {key for hooks in _hooks_of(tensor) for key in hooks}
+        self._values = self._data
+        if tensor.layout == torch.strided and 0 in tensor.stride():  # an expanded tensor cannot be written to
+            self._values = self._data[tuple(slice(None if stride else 1) for stride in tensor.stride())]
+        self.size = self._values.numel() * self._values.element_size()
+        self.checksum = _checksum(self._values)
+        self.copy: Tensor | None = None
+
+    def changed(self) -> bool:
+        """Whether the memory was written to. Torch's version counter would miss writes through ``.data``."""
+        return not torch.equal(_checksum(self._values), self.checksum)
+
+    def keep(self) -> None:
+        """Copy the values, unless it is too late."""
+        if self.copy is None and not self.changed():
+            self.copy = self._values.clone()
+
+    def watch(self) -> None:
+        """Until `restore`, `keep` the values when a gradient arrives."""
+        tensor = self.tensor
+        if self.copy is None and tensor.is_leaf and tensor.is_floating_point() and not tensor.is_inference():
+            required = tensor.requires_grad  # only such a tensor takes a hook, which then stays
+            tensor.requires_grad_().register_hook(torch.utils.hooks.unserializable_hook(lambda _: self.keep()))  # type: ignore[no-untyped-call]
+            tensor.requires_grad_(required)
+
+    def restore(self) -> bool:
+        """Put the tensor back into this state, and return whether its values are those of then."""
+        tensor = self.tensor
+        for hooks in _hooks_of(tensor):
+            for key in hooks.keys() - self._hooks:
+                del hooks[key]
+        with torch.inference_mode(self._data.is_inference()):
+            if self._leaf:
+                if not tensor.is_leaf:
+                    tensor.detach_()
+                tensor.grad = None
+                tensor.data = self._data  # a cast or a move has given it other memory
+                tensor.requires_grad, tensor.grad = self.requires_grad, self._grad
+            if not self.changed():
+                return True
+            if self.copy is not None:
+                self._values.copy_(self.copy)
+        return self.copy is not None
+
+
+def _hooks_of(tensor: Tensor) -> list[dict[int, Any]]:
+    return [hooks for hooks in (tensor._backward_hooks, tensor._post_accumulate_grad_hooks) if hooks]
+
+
+def _checksum(tensor: Tensor) -> Tensor:
+    """Column sums, modulo 2^64, of the bytes as a table of words: one pass over the memory, on its device."""
+    if tensor.layout != torch.strided:
+        entries = tensor.to_sparse().coalesce()
+        return torch.cat([_checksum(entries.indices()), _checksum(entries.values())])
+    plain = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
+    plain = plain.contiguous()
+    octets = plain.as_strided((plain.numel(),), (1,)).view(torch.uint8)
+    whole = len(octets) - len(octets) % (8 * _COLUMNS)
+    if not whole:
+        return octets.clone()
+    table = octets[:whole].clone() if octets.storage_offset() % 8 else octets[:whole]
+    return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[whole:]])
+
+
+def _parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
+    """Everything in a model, once each; the attributes of an object come as their dict."""
+    seen: dict[int, Any] = {}  # holds the parts, so that no id is used twice
+    waiting = [model]
+    while waiting:
+        part = waiting.pop()
+        if type(part) in _PLAIN or id(part) in seen or isinstance(part, outside):
+            continue
+        seen[id(part)] = part
+        yield part
+        if isinstance(part, dict | list | set | deque | tuple):
+            waiting += _items(part)
+        elif isinstance(part, torch.jit.ScriptModule):  # its tensors are not in its attributes
+            waiting += chain(part.parameters(), part.buffers())
+        elif isinstance(part, Tensor) and part.is_leaf:
+            waiting.append(part.grad)
+        elif isinstance(part, FunctionType):  # the rest of a closure may be the state of a library
+            waiting += (own for own in gc.get_referents(*part.__closure__ or ()) if isinstance(own, nn.Module | Tensor))
+            continue
+        elif isinstance(part, MethodType | partial) or getattr(type(part), "__slots__", None):
+            waiting += gc.get_referents(part)
+        if isinstance(attributes := getattr(part, "__dict__", None), dict):
+            waiting.append(attributes)
+
+
+def _items(container: Any) -> list[Any]:
+    """The items of a container; of a dict, keys and values in turn."""
+    return list(chain.from_iterable(container.items()) if isinstance(container, dict) else container)
+
+
+def _same(these: list[Any], those: list[Any]) -> bool:
+    return len(these) == len(those) and all(map(operator.is_, these, those))
+
+
+def _refill(container: Any, items: list[Any]) -> None:
+    container.clear()
+    if isinstance(container, dict):
+        for key, value in zip(items[::2], items[1::2], strict=True):
+            container[key] = value
+    elif isinstance(container, set):
+        container.update(items)
+    else:
+        container.extend(items)
