@@ -69,6 +69,8 @@ class Snapshot:
                 self.tensors.append(TensorState(part))
         elif isinstance(part, nn.Module):
             self._classes.append((part, type(part)))  # a parametrisation replaces the class
+            if isinstance(part, torch.jit.ScriptModule):  # its mode is not in its attributes
+                self._resets.append(partial(setattr, part, "training", part.training))
             self._layers.append((part, list(part.children())))
         elif isinstance(part, np.ndarray) and part.flags.writeable and part.flags.c_contiguous:
             if part.dtype.kind in "bif" and part.dtype.isnative and part.itemsize <= 8:

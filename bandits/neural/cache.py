@@ -13,7 +13,6 @@ from torch import Tensor, nn
 
 from ..errors import PlayError
 from ._snapshot import Snapshot
-from .batch import Batch
 from .randomness import randomness_kept
 
 __all__ = ["ModelCache", "forget_models", "holds_models", "models_on", "size_of"]
@@ -39,6 +38,7 @@ class ModelCache:
         self._lost: dict[Hashable, dict[int, Tensor]] = {}  # checksums of tensors that could not be restored
         self._lent: dict[Hashable, Snapshot] | None = None  # inside `restoring`: the models that were handed out
         self._shared = False  # whether several replications use them
+        self._outside: tuple[type, ...] = ()
 
     def get(self, key: Hashable, load: Callable[[], T], device: torch.device) -> T:
         """Return the model of that key on the device, loaded if need be.
@@ -71,8 +71,14 @@ class ModelCache:
         return model
 
     @contextmanager
-    def restoring(self, replications: int) -> Iterator[None]:
-        """Run a batch of so many replications, then undo its changes to the models that it got, even if it fails."""
+    def restoring(self, replications: int, outside: tuple[type, ...] = ()) -> Iterator[None]:
+        """Run a batch, then undo its changes to the models that it got, even if it fails.
+
+        Args:
+            replications: Size of the batch.
+            outside: Classes whose instances are not restored, even if a model refers to them.
+        """
+        self._outside = (ModelCache, *outside)
         lent: dict[Hashable, Snapshot] = {}
         self._lent, self._shared, known = lent, replications > 1, set(self._snapshots)
         try:
@@ -87,7 +93,7 @@ class ModelCache:
 
     def _snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
         lost = self._lost.get(full_key, {})
-        snapshot = Snapshot(self._models[full_key], (Batch, ModelCache), copied=lost)
+        snapshot = Snapshot(self._models[full_key], self._outside, copied=lost)
         now = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
         if not all(position in now and torch.equal(now[position], checksum) for position, checksum in lost.items()):
             raise PlayError(

@@ -260,7 +260,8 @@ class TrialJob(Job):
             batch = Batch(
                 self.cell.seed, replications, device, models, label=self.label, kept=checkpoint, tell=listeners
             )
-            restored = nullcontext() if self.built_in else models.restoring(size)  # built-in trials only read them
+            # built-in trials only read their models
+            restored = nullcontext() if self.built_in else models.restoring(size, outside=(Batch,))
             try:
                 with randomness_kept(device, batch.torch_seeds[0]), restored:
                     self.cell.trial.build().run(batch)

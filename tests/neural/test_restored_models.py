@@ -172,6 +172,14 @@ def test_models_are_found_in_slots_methods_and_closures(cache, holder):
     assert_as_built(net)
 
 
+def test_lazy_modules_are_built_again(cache):
+    for _ in range(2):
+        with pytest.warns(UserWarning, match="has lazy modules"), cache.restoring(1):
+            (layer,) = cache.get("lazy", lambda: [nn.LazyLinear(1)], CPU)
+            assert layer.has_uninitialized_params()
+            layer(X)
+
+
 def test_a_large_frozen_model_is_held_once(cache, large):
     with cache.restoring(1):
         with_lora(cache.get("net", build, CPU))
