@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from dataclasses import dataclass, field
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from .errors import UnsupportedProblem
 from .numerics.arrays import FloatArray, IntArray
 from .numerics.kernels import best_arms, best_of
 
@@ -45,6 +47,63 @@ class Context:
     feature_norm: float | None = None
     feature_range: tuple[float, float] | None = None
     parameter_norm: float | None = None
+
+
+class Source(NamedTuple):
+    """The origin of a feature in a table.
+
+    Attributes:
+        column: Name of the column.
+        kind: A number, an entry of a list, the indicator of a word, or the sine or cosine of a part of a time.
+        key: The index of the entry, the word, or 0 for the sine and 1 for the cosine.
+    """
+
+    column: str
+    kind: Literal["number", "list", "word", "hour", "weekday", "month"] = "number"
+    key: int | str = 0
+
+
+@dataclass(frozen=True, eq=False)
+class Preparation:
+    """The feature preprocessing of a table: each feature is (value - mean) / sd, and a constant 1 may follow.
+
+    Attributes:
+        sources: The origin of each of the n features.
+        mean, sd, low, high: Mean, standard deviation, minimum and maximum of their values in the table, each (n,).
+        intercept: Whether the constant follows.
+        lengths: The length of the lists, for each column that holds lists.
+    """
+
+    sources: tuple[Source, ...]
+    mean: FloatArray
+    sd: FloatArray
+    low: FloatArray
+    high: FloatArray
+    intercept: bool
+    lengths: dict[str, int]
+
+    def __call__(self) -> Preparation:
+        """Serve as `Problem.preparation`."""
+        return self
+
+    def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
+        """Undo the preparation of one column: see `Problem.raw_column`."""
+        at = [i for i, source in enumerate(self.sources) if source.column == name]
+        if not at:
+            names = ", ".join(dict.fromkeys(source.column for source in self.sources))
+            raise UnsupportedProblem(f"no feature comes from a column '{name}': use one of {names:.200}")
+        kind = self.sources[at[0]].kind
+        if kind not in ("number", "list", "word"):
+            raise UnsupportedProblem(
+                f"column '{name}' holds times, which cannot be recovered: add the hour as a column"
+            )
+        values: FloatArray = context[at] * self.sd[at, None] + self.mean[at, None]
+        if kind == "word":
+            words = np.array([self.sources[i].key for i in at])
+            return np.where(values.max(axis=0) > 0.5, words[values.argmax(axis=0)], "")
+        digits = Decimal(max(-self.low[at].min(), self.high[at].max())).adjusted() + 1
+        values = values.round(max(0, 13 - digits))  # 54, not 54.00000000000001
+        return values if kind == "list" else values[0]
 
 
 class GrowingArms:
@@ -217,6 +276,7 @@ class Problem(Truth, Population, Rewards, Arms):
             then the state, one of d, as a one-hot vector. The state is reset in the first round of each episode. None
             if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
+        preparation: Returns how the contexts were made from the columns of a table; None if they are from none.
 
     Example:
         >>> from bandits import Problem
@@ -228,6 +288,19 @@ class Problem(Truth, Population, Rewards, Arms):
     context: Context | None = None
     episode: int | None = None
     horizon: int | None = None
+    preparation: Callable[[], Preparation] | None = field(default=None, compare=False, repr=False)
+
+    def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
+        """Return a column of the table as it was before standardisation, for contexts (d, B).
+
+        Numbers, rounded to 13 digits, and words have the shape (B,). Of lists, the n entries that vary have (n, B).
+
+        Raises:
+            UnsupportedProblem: The contexts are from no table, or not from this column, or it holds times.
+        """
+        if self.preparation is None:
+            raise UnsupportedProblem(f"the contexts are from no table with a column '{name}': use them as they are")
+        return self.preparation().raw_column(name, context)
 
 
 def lists_of(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: int = 0) -> IntArray:

@@ -24,6 +24,7 @@ from functools import cached_property
 from typing import Any, Literal
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
+from ..numerics.streams import Streams
 from ..protocol import method
 from ..registry import Entry, find, lookup
 from ._classes import constructor_advice, former_versions, keywords, known_hints, type_hints
@@ -219,6 +220,13 @@ class Spec:
             if self.kind == "agent":
                 raise  # costs its own cells only, and is reported with them
             raise BadParameter(f"{self.kind} {self.label}: {with_location(error)}") from error
+
+    def bandit_feedback(self) -> dict[str, Any]:
+        """Export the log of an environment such as ``logged`` in the format of the package ``obp``."""
+        export = method(self.build(Streams()), "bandit_feedback") if self.kind == "environment" else None
+        if export is None:
+            raise BadParameter(f"{self.kind} {self.label} has no log to export: use environment('logged', data=...)")
+        return dict(export())
 
     def as_json(self) -> dict[str, Any]:
         """The declaration as plain data, for `from_json`."""

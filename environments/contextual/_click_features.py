@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from functools import lru_cache, partial
+from typing import Any, cast
 
 import numpy as np
 
 from bandits._text.wording import count
 from bandits.io.tables.columns import is_lists, is_number
+from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import clock
+from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
 
 from ._data import OUTCOME, PROPENSITY, snake_case
+from ._rows import preparation_of
 
 __all__ = ["described", "standard_columns"]
 
@@ -38,7 +42,7 @@ def described(
             left_out.append(f"{name} ({reason})")
             continue
         numbers = _as_numbers(log, name, column)
-        varying = {what: [part for part in parts if part.std() > 0] for what, parts in numbers.items()}
+        varying = {what: [part for part in parts.values() if _varies(part)] for what, parts in numbers.items()}
         varying = {what: parts for what, parts in varying.items() if parts}
         if not varying:
             left_out.append(f"{name} (always the same)")
@@ -57,25 +61,52 @@ def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
     """
     table = np.empty((len(columns[0]), len(columns) + 1))
     for i, column in enumerate(columns):
-        mean, sd = (float(f"{value:.10g}") for value in (column.mean(), column.std()))
+        mean, sd = _rounded_moments(column)
         table[:, i] = (column - mean) / sd
     table[:, -1] = 1.0
     return table
 
 
-def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray]]:
+def log_preparation(
+    data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]
+) -> Callable[[], Preparation] | None:
+    """The `Problem.preparation` of a log with these features. It reads the file again, so only if it is called."""
+    return partial(_preparation, data, digest, decimal, used) if used and is_file(data) else None
+
+
+@lru_cache(maxsize=4)
+def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
+    log = read_table(data, digest, decimal)
+    numbers: dict[str, dict[Source, FloatArray]] = {}
+    for name in dict.fromkeys(what if what in log.frame.columns else what.partition(" of ")[2] for what in used):
+        numbers |= _as_numbers(log, name, log.column(name))
+    return preparation_of((part for what in used for part in numbers[what].items()), _rounded_moments, keeps=_varies)
+
+
+def _varies(column: FloatArray) -> bool:
+    return bool(column.std() > 0)
+
+
+def _rounded_moments(column: FloatArray) -> tuple[float, float]:
+    return float(f"{column.mean():.10g}"), float(f"{column.std():.10g}")
+
+
+def _as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, FloatArray]]:
     """Numbers by what they describe: those of a column, of its lists, of its times, or one for each of its words."""
     if is_lists(column):
-        return {name: list(np.ascontiguousarray(log.vectors(name).T))}
+        return {name: {Source(name, "list", i): x for i, x in enumerate(np.ascontiguousarray(log.vectors(name).T))}}
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
             raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
         parts = clock(times)
         if (times.max() - times.min()).days < YEAR:  # else a month is when the log was written, not a season
             parts.pop("month", None)
-        return {f"{part} of {name}": waves for part, waves in parts.items()}
+        return {
+            f"{part} of {name}": {Source(name, cast(Any, part), i): wave for i, wave in enumerate(waves)}
+            for part, waves in parts.items()
+        }
     if is_number(column):
-        return {name: [log.numbers(name)]}
+        return {name: {Source(name): log.numbers(name)}}
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
@@ -83,7 +114,7 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, list[FloatArray
             f"{log.name}: column '{name}' holds {len(words):,} different words, expected at most {MOST_WORDS} "
             "categories. Merge some, or leave it out of --features."
         )
-    return {name: [(texts == word).astype(np.float64) for word in words]}
+    return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
 
 
 def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:

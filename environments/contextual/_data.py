@@ -13,9 +13,10 @@ from bandits._text.installing import install_command
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, standardised
 from bandits.numerics.streams import Streams
+from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray, IntArray
 
-from ._rows import context_of
+from ._rows import context_of, preparation_of
 from .linear import longest
 
 __all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "snake_case"]
@@ -45,12 +46,14 @@ class Labelled:
         labels: Class of each row, 0..K-1, shape (n,).
         context: What agents may know of the features.
         note: What was assumed while the file was read; None if nothing was.
+        preparation: How the features were made. Columns of a built-in data set are called x0, x1 and so on.
     """
 
     features: FloatArray
     labels: IntArray
     context: Context
     note: str | None = None
+    preparation: Preparation | None = None
 
 
 @lru_cache(maxsize=4)
@@ -62,17 +65,19 @@ def labelled(data: str, label: str | None, digest: str | None, intercept: bool, 
             raise ValueError(f"label is missing: name the column of {data} that holds the classes")
         table = read_table(data, digest, decimal)
         features, labels = _columns(table, label)
-        note = table.note
+        note, names = table.note, table.others(table.find(label))
     elif data in BUILT_IN:
         if label is not None or digest is not None:
             raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
         features, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
+        names = [f"x{i}" for i in range(features.shape[1])]
     else:
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
-    features = standardised(features, data)
+    raw, features = features, standardised(features, data)
+    preparation = preparation_of(zip(map(Source, names), raw.T, strict=True), intercept=intercept)
     if intercept:
         features = np.concatenate([features, np.ones((len(labels), 1))], axis=1)
-    return Labelled(features, labels, replace(context_of(features), feature_norm=longest(features)), note)
+    return Labelled(features, labels, replace(context_of(features), feature_norm=longest(features)), note, preparation)
 
 
 def _from_scikit_learn(name: str) -> tuple[FloatArray, IntArray]:

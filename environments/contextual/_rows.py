@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import math
+from collections import Counter
+from collections.abc import Callable, Iterable
+
 import numpy as np
 
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
+from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray, IntArray
 
 from .._base import FromTable
@@ -30,6 +35,32 @@ def context_of(features: FloatArray) -> Context:
         feature_norm=float(np.ceil(longest * 1e6) / 1e6),
         feature_range=(float(features.min()), float(features.max())),
     )
+
+
+def exact_moments(column: FloatArray) -> tuple[float, float]:
+    """Mean and standard deviation by exact sums, as `standardised` takes them."""
+    mean = math.fsum(column.tolist()) / len(column)
+    return mean, math.sqrt(math.fsum(((column - mean) ** 2).tolist()) / len(column))
+
+
+def preparation_of(
+    columns: Iterable[tuple[Source, FloatArray]],
+    moments: Callable[[FloatArray], tuple[float, float]] = exact_moments,
+    *,
+    intercept: bool = True,
+    keeps: Callable[[FloatArray], bool] = lambda column: column.min() < column.max(),
+) -> Preparation:
+    """Record how raw columns (n,) are standardised. Only those that it ``keeps`` become features."""
+    sources, figures, lengths = [], [], Counter[str]()
+    for source, column in columns:
+        if source.kind == "list":
+            lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
+        mean, sd = moments(column)
+        if sd > 0 and keeps(column):
+            sources.append(source)
+            figures.append((mean, sd, column.min(), column.max()))
+    means, sds, low, high = np.array(figures).T
+    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths))
 
 
 class DrawnRows(FromTable):

@@ -60,7 +60,9 @@ class Classification(DrawnRows):
         frequency = np.bincount(dataset.labels)
         self._usual = np.full(streams.size, frequency.argmax())
         self._gaps = (frequency.max() - frequency) / frequency.sum()
-        self.problem = Problem(n_arms=len(frequency), reward_range=(0.0, 1.0), context=dataset.context)
+        self.problem = Problem(
+            n_arms=len(frequency), reward_range=(0.0, 1.0), context=dataset.context, preparation=dataset.preparation
+        )
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Reward 1 and regret 0 for the right class, the other way round for a wrong one."""

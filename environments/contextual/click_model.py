@@ -20,6 +20,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from ._click_features import log_preparation
 from ._click_rates import features_of, fit_rates
 from ._clicks import click_log
 from ._rows import DrawnRows
@@ -79,7 +80,10 @@ class ClickModel(DrawnRows):
         super().__init__(streams, len(log.action), features_of(log))
         self._theta, self._noise = fit_rates(log), streams.reward
         self._rates, self._lane = np.empty((len(log.arms), streams.size)), np.arange(streams.size)
-        self.problem = Problem(n_arms=len(log.arms), reward_range=(0.0, 1.0), context=log.context)
+        preparation = log_preparation(data, digest, decimal, log.used)
+        self.problem = Problem(
+            n_arms=len(log.arms), reward_range=(0.0, 1.0), context=log.context, preparation=preparation
+        )
 
     def observe(self, t: int) -> FloatArray | None:
         super().observe(t)

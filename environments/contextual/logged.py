@@ -39,6 +39,7 @@ from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
+from ._click_features import log_preparation
 from ._click_rates import features_of, held_out_rates
 from ._clicks import click_log
 from ._replay import Replay
@@ -94,7 +95,10 @@ class Logged(FromTable):
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
         self.most_rounds = int(log.rounds)
-        self.problem = Problem(n_arms=len(log.arms), reward_range=log.reward_range, context=log.context)
+        preparation = log_preparation(data, digest, decimal, log.used)
+        self.problem = Problem(
+            n_arms=len(log.arms), reward_range=log.reward_range, context=log.context, preparation=preparation
+        )
 
     def watch(self, agent: Any) -> None:
         """Record whether the agent ignores the context."""

@@ -10,7 +10,7 @@ and with the best single arm.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
@@ -18,12 +18,15 @@ from pathlib import Path
 import numpy as np
 
 from bandits._text.numbers import count_text
+from bandits.io.tables.columns import is_lists
 from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.table import Table
 from bandits.numerics.streams import Streams
+from bandits.problem import Preparation, Source
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._rows import DrawnRows, context_of
+from ._rows import DrawnRows, context_of, preparation_of
 
 __all__ = ["Scored"]
 
@@ -41,6 +44,7 @@ class ScoreTable:
         costs: Cost of each arm in each row, (n, K); None if the table does not say.
         arms: Names of the arms.
         note: What was assumed while the file was read; None if nothing was.
+        preparation: How the features were made; None if there are none.
     """
 
     features: FloatArray | None
@@ -48,6 +52,7 @@ class ScoreTable:
     costs: FloatArray | None
     arms: tuple[str, ...]
     note: str | None
+    preparation: Preparation | None = None
 
 
 @lru_cache(maxsize=4)
@@ -75,7 +80,16 @@ def score_table(
         )
     contexts = np.column_stack([table.features(features), np.ones(len(table))]) if features else None
     paid = table.matrix(costs, "costs") if costs else None
-    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, table.note)
+    preparation = preparation_of(_raw_columns(table, features)) if features else None
+    return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, table.note, preparation)
+
+
+def _raw_columns(table: Table, names: Sequence[str]) -> Iterator[tuple[Source, FloatArray]]:
+    """The numbers that `Table.features` standardises, each (n,), with their origins."""
+    for name in names:
+        lists = is_lists(table.column(name))
+        for i, column in enumerate(table.vectors(name).T):
+            yield Source(name, "list" if lists else "number", i), column
 
 
 @register_environment("scored", source="this project")
@@ -131,7 +145,7 @@ class Scored(DrawnRows):
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
         context = None if table.features is None else context_of(table.features)
-        self.problem = Problem(n_arms=n_arms, reward_range=reward_range, context=context)
+        self.problem = Problem(n_arms=n_arms, reward_range=reward_range, context=context, preparation=table.preparation)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         reward = self._values[self.row, action]

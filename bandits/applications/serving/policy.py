@@ -33,12 +33,13 @@ from ...simulation.pairing import build_for, problem_for
 from ...simulation.specs import Spec
 from ...simulation.validation import RoundValidator
 from ...version import __version__
+from ._rows import Row, Rows, has_table_for
 from .arms import Absence, with_more_arms, with_room
 from .chances import Chances
 from .file import read, write
 from .knowledge import FORMER_DEFAULTS, difference, is_array, is_plain, put, renamed, take, wipe
-from .observed import arms_of, budgets_of, check_reward, check_whole, context_of, observed, repeated, spent
-from .problem import check, described, of_known_noise, problem_of
+from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
+from .problem import check, check_training, described, of_known_noise, problem_of
 
 __all__ = ["Choice", "Policy"]
 
@@ -111,9 +112,14 @@ class Policy:
         check(agent, stated)
         self.spec, self.seed, self.most_waiting = agent, int(seed), int(most_waiting)
         self.horizon = None if horizon is None else int(horizon)
-        self.problem = problem_of(described(stated))
         self.t, self._learnt = 0, 0
         self.left: FloatArray | None = None if stated.budgets is None else budgets_of(stated.budgets)
+        self._start(stated)
+
+    def _start(self, problem: Problem) -> None:
+        """Set up an agent that knows nothing yet."""
+        self.problem = problem_of(described(problem))
+        self._rows = Rows(self.problem)
         self._agent = self._new_agent()
         wipe(self._agent, self._new_agent())
         self._validator = RoundValidator(self.problem, MIN_LANES)
@@ -122,12 +128,13 @@ class Policy:
         self._waiting: OrderedDict[int, _Waiting] = OrderedDict()  # a dict looks long for its first entry
         self._absence: Absence | None = None
 
-    def act(self, context: ArrayLike | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
+    def act(self, context: ArrayLike | Row | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
 
         Args:
             context: Features of the round: shape (d, K), or (d,) if all arms share them. None if there are none, or if
-                they never change.
+                they never change. If the problem is from a table: a raw row, such as ``{"age": 20}``, which is prepared
+                as the table was. An array is taken as it is.
             arm: Use this arm instead of the agent's choice, for example to learn from past data. Agents that divide by
                 the probability of their own choice cannot.
             absent: Sleeping arms: those unavailable for this request, such as sold-out items. Index policies, Thompson
@@ -138,7 +145,7 @@ class Policy:
         spent_all = arm is None and self.left is not None and (self.left < 1).any()
         if arm is not None:
             arm = arms_of(self.problem, arm)
-        seen, t = context_of(self.problem, context), self.t + 1
+        seen, t = self._rows.context(context), self.t + 1
         if absent := [*absent]:
             if arm is not None:
                 raise BadParameter("arm and absent cannot be combined: pass only one of them")
@@ -240,31 +247,14 @@ class Policy:
             )
         check_whole("rounds", rounds, 0)
         world = environment.build(Streams(self.seed, MIN_LANES))
-        if method(world, "refuse"):
-            raise BadParameter(
-                f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
-                "policy on its rows with act(context, arm=...) and update"
-            )
-        if method(world, "renewed"):
-            raise BadParameter(
-                f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
-                "with fixed arms"
-            )
-        if world.problem.n_arms != self.problem.n_arms:
-            raise BadParameter(
-                f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
-                f"{self.problem.n_arms}: train it on an environment with as many"
-            )
-        shows, expected = world.problem.observation_sd, self.problem.observation_sd
-        if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
-            raise BadParameter(
-                f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
-                "environment with the same graph"
-            )
+        check_training(environment, world, self.problem)
+        if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
+            self._start(dataclasses.replace(self.problem, preparation=world.problem.preparation))
+        rescaled = self._rows.rescaler(world.problem, environment.label)
         rewards = np.empty(rounds)
         for i in range(rounds):
             context = world.observe(self.t + 1)
-            t, arm = self.act(None if context is None else context[..., 0])
+            t, arm = self.act(None if context is None else rescaled(context[..., 0]))
             feedback = world.step(t, repeated(arm))
             rewards[i] = feedback.reward[0]
             more = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
@@ -292,7 +282,7 @@ class Policy:
         """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
         return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
 
-    def probabilities(self, context: ArrayLike | None = None, *, draws: int = 1000) -> FloatArray:
+    def probabilities(self, context: ArrayLike | Row | None = None, *, draws: int = 1000) -> FloatArray:
         """Probability of each arm in the next round, shape (K,). Asking changes nothing.
 
         They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the
@@ -302,7 +292,7 @@ class Policy:
             raise BadParameter(f"draws must be at least 1, got {draws}")
         streams = Streams(self.seed, MIN_LANES)
         _, twin = self._copied(streams)
-        return Chances(twin, streams).of(self.t + 1, context_of(self.problem, context), self.problem.n_arms, draws)
+        return Chances(twin, streams).of(self.t + 1, self._rows.context(context), self.problem.n_arms, draws)
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write what the agent knows into a file of plain arrays, from which `load` goes on to the bit.

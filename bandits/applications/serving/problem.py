@@ -9,8 +9,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
-from ...problem import lists_of
-from ...protocol import Context, Problem
+from ...problem import Preparation, Source, lists_of
+from ...protocol import Context, Problem, method
 from ...registry import lookup
 from ...simulation.specs import Spec, plain
 
@@ -19,6 +19,7 @@ __all__ = ["check", "described", "of_known_noise", "problem_of"]
 # the fields of a problem that a policy keeps, beside the context
 _ARRAYS = ("noise_sd", "observation_sd", "arm_values", "looks", "prices", "budgets")
 _FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists", "arm_groups", *_ARRAYS)
+_FIGURES = ("mean", "sd", "low", "high")  # of a preparation
 
 
 def described(problem: Problem) -> dict[str, Any]:
@@ -31,6 +32,13 @@ def described(problem: Problem) -> dict[str, Any]:
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
     if context["features"] is not None:
         context["features"] = context["features"][..., :1]
+    table = None if problem.preparation is None or problem.context.per_arm else problem.preparation()
+    if table is not None and len(table.sources) + table.intercept == problem.context.n_features:  # else it was replaced
+        facts["preparation"] = {name: getattr(table, name).tolist() for name in _FIGURES} | {
+            "sources": [list(source) for source in table.sources],
+            "intercept": table.intercept,
+            "lengths": table.lengths,
+        }
     return facts | {"context": plain(context)}
 
 
@@ -42,6 +50,10 @@ def problem_of(facts: Mapping[str, Any]) -> Problem:
     context = facts.get("context")
     if context is not None:
         fields["context"] = Context(**{name: _from_json(name, value) for name, value in context.items()})
+    if (table := facts.get("preparation")) is not None:
+        sources = tuple(Source(*source) for source in table["sources"])
+        figures = {name: np.array(table[name], dtype=np.float64) for name in _FIGURES}
+        fields["preparation"] = Preparation(**table | figures | {"sources": sources})
     return Problem(**fields)
 
 
@@ -105,6 +117,31 @@ def check(agent: Spec, problem: Problem) -> None:
     if problem.reward_range is not None and not problem.reward_range[0] <= problem.reward_range[1]:
         low, high = problem.reward_range
         raise BadParameter(f"reward_range must be (lowest, highest), got {low:g} to {high:g}")
+
+
+def check_training(environment: Spec, world: Any, problem: Problem) -> None:
+    """Refuse an environment, built as ``world``, on which a policy for this problem cannot be trained."""
+    if method(world, "refuse"):
+        raise BadParameter(
+            f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
+            "policy on its rows with act(context, arm=...) and update"
+        )
+    if method(world, "renewed"):
+        raise BadParameter(
+            f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
+            "with fixed arms"
+        )
+    if world.problem.n_arms != problem.n_arms:
+        raise BadParameter(
+            f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
+            f"{problem.n_arms}: train it on an environment with as many"
+        )
+    shows, expected = world.problem.observation_sd, problem.observation_sd
+    if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
+        raise BadParameter(
+            f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
+            "environment with the same graph"
+        )
 
 
 def of_known_noise(problem: Problem) -> Problem:

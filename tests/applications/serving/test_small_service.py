@@ -53,3 +53,13 @@ def test_a_policy_goes_live_with_three_libraries(tmp_path):
     done = subprocess.run([sys.executable, "-c", service, *files], capture_output=True, text=True, cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert [Policy.load(file).t for file in files] == [2] * len(files)
+
+
+def test_a_row_is_prepared_with_three_libraries(tmp_path):
+    (tmp_path / "plans.csv").write_text("age,plan\n20,basic\n70,family\n")
+    plans = environment("classification", data=str(tmp_path / "plans.csv"), label="plan")
+    Policy(agent("linucb_disjoint"), plans).save(file := tmp_path / "linucb.npz")
+    service = SERVICE.replace("{LEFT_OUT}", str(LEFT_OUT)).replace("CONTEXT", "{'age': 30}")
+    done = subprocess.run([sys.executable, "-c", service, file], capture_output=True, text=True, cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert Policy.load(file).t == 2

@@ -1,0 +1,172 @@
+"""A policy prepares a raw row as its table was prepared."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Context, Policy, Problem, agent, environment
+from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.numerics.streams import Streams
+
+LINUCB = agent("linucb_disjoint", alpha=0.4)
+
+
+def visits(n=200):
+    random = np.random.default_rng(0)
+    age = random.integers(18, 80, n)
+    return pd.DataFrame(
+        {
+            "age": age,
+            "same": 7,
+            "member": random.choice(["yes", "no"], n),
+            "device": random.choice(["phone", "desk", None], n),
+            "when": pd.Timestamp("2025-01-01") + pd.to_timedelta(random.integers(0, 10**6, n), unit="min"),
+            "text": [[0.5, *vector] for vector in random.normal(0, 0.05, (n, 12)).tolist()],
+            "young": 1 * (age < 49),
+            "old": 1 * (age >= 49),
+            "action": random.integers(0, 2, n),
+            "reward": random.integers(0, 2, n),
+        }
+    )
+
+
+@pytest.fixture(autouse=True)
+def _file_of_visits(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    visits().to_parquet("visits.parquet")
+
+
+def scored(table="visits.parquet", features=("age",)):
+    return environment("scored", data=table, scores=["young", "old"], features=features)
+
+
+def from_log(name):
+    features = ["device", "same", "when", "age", "text"]
+    return environment(name, data="visits.parquet", propensity="equal", features=features)
+
+
+def seen_by(policy, context, tmp_path):
+    """The features that the agent was shown, which a file keeps until the reward comes."""
+    policy.act(context)
+    policy.save(tmp_path / "seen.npz")
+    with np.load(tmp_path / "seen.npz") as file:
+        return file["waiting/notes/0"][-1].ravel()
+
+
+TABLES = {
+    "classification": lambda: environment(
+        "classification", data=visits()[["age", "same", "member", "old"]], label="old"
+    ),
+    "no intercept": lambda: environment("classification", data=visits()[["age", "old"]], label="old", intercept=False),
+    "scored": lambda: scored(features=["text", "same", "member", "age"]),
+    "logged": lambda: from_log("logged"),
+    "click_model": lambda: from_log("click_model"),
+}
+
+
+@pytest.mark.parametrize("kind", TABLES)
+def test_a_saved_policy_shows_its_agent_what_the_simulation_shows(kind, tmp_path):
+    declared, rows = TABLES[kind](), visits().to_dict("records")
+    Policy(LINUCB, declared).with_arms(3).save(tmp_path / "policy.npz")
+    policy, world = Policy.load(tmp_path / "policy.npz"), declared.build(Streams(0, 8))
+    contexts = world.observe(1)
+    for row, context in zip(getattr(world, "_replay", world).row, contexts.T, strict=True):
+        np.testing.assert_allclose(seen_by(policy, rows[row], tmp_path), context, rtol=1e-14)
+        np.testing.assert_array_equal(seen_by(policy, context, tmp_path), context)  # and no warning
+
+
+def test_a_trained_policy_serves_rows_of_every_form():
+    policy = Policy(LINUCB, scored())
+    policy.play(scored(), 300)
+    assert [policy.act({"Age ": age, "other": "x"}).arm for age in (20, 30, 70)] == [0, 0, 1]
+    assert policy.probabilities({"age": 70}).tolist() == [0, 1]
+    table = visits().query("age < 40 or age > 60").head(10)
+    assert [policy.act(row).arm for _, row in table.iterrows()] == table["old"].tolist()
+    assert [policy.act(row).arm for row in table.itertuples()] == table["old"].tolist()
+
+
+def test_a_series_that_could_be_an_array(tmp_path):
+    policy, age = Policy(LINUCB, scored()), visits()["age"]
+    assert seen_by(policy, pd.Series([0.5, 1.0]), tmp_path).tolist() == [0.5, 1]
+    raw = seen_by(policy, pd.Series({"age": 20, "young": 1}), tmp_path)
+    assert raw == pytest.approx([(20 - age.mean()) / age.std(ddof=0), 1])
+    with pytest.warns(UserWarning, match="taken as prepared"):
+        assert seen_by(policy, pd.Series({"age": 0.5, "one": 1}), tmp_path).tolist() == [0.5, 1]
+
+
+@pytest.mark.parametrize(
+    ("features", "array", "reason"),
+    [(["age"], [20, 1], "'age' is 20"), (["age"], [0.5, 0], "constant 1"), (["text"], [0.01] * 12 + [1], "as small")],
+)
+def test_an_array_on_another_scale_keeps_its_meaning_and_warns_once(features, array, reason, tmp_path):
+    policy = Policy(LINUCB, scored(features=features))
+    with pytest.warns(UserWarning, match=reason):
+        assert seen_by(policy, array, tmp_path).tolist() == array
+    policy.act(array)
+
+
+@pytest.mark.parametrize("data", ["digits", "breast_cancer", "covertype_like"])
+def test_prepared_rows_get_no_warning(data):
+    declared = environment("classification", data=data)
+    policy = Policy(agent("uniform"), declared)
+    for context in declared.build(Streams(0, 500)).observe(1).T:
+        policy.act(context)
+    assert policy.t == 500
+
+
+@pytest.mark.parametrize(
+    ("cells", "message"),
+    [
+        ({"age": None}, "'age' of the context must be a finite number"),
+        ({"age": "1.250"}, "'age' of the context must be a finite number"),
+        ({"text": [0.1] * 12}, "a list of 13"),
+        ({"when": 20250101}, "must be a datetime"),
+    ],
+)
+def test_a_bad_cell_is_refused(cells, message):
+    policy = Policy(LINUCB, from_log("logged"))
+    with pytest.raises(BadParameter, match=message):
+        policy.act(visits().iloc[0].to_dict() | cells)
+    assert policy.t == 0
+
+
+def test_missing_columns_new_words_and_times(tmp_path):
+    policy, row = Policy(LINUCB, from_log("logged")), visits().iloc[0].to_dict()
+    with pytest.raises(BadParameter, match="no column 'device'"):
+        policy.act({"age": 20})
+    with pytest.warns(UserWarning, match="'tablet', and counts as none of"):
+        assert (seen_by(policy, row | {"device": "tablet"}, tmp_path)[:3] < 0).all()
+    times = datetime(2026, 3, 31, 14, 30), "2026-03-31T14:30+02:00", np.datetime64("2026-03-31T14:30")
+    assert len({seen_by(policy, row | {"when": time}, tmp_path).tobytes() for time in times}) == 1
+
+
+def test_training_keeps_one_scale(tmp_path):
+    policy = Policy(LINUCB, Problem(n_arms=2, reward_range=(0, 9), context=Context(n_features=2, per_arm=False)))
+    with pytest.raises(BadParameter, match="no table"):
+        policy.act({"age": 20})
+    policy.play(scored(), 300)
+    older = scored(visits().query("age >= 55"))  # by their own mean, half of them would look young
+    assert policy.play(older, 100).mean() == 1
+    assert [policy.act({"age": age}).arm for age in (30, 60)] == [0, 1]
+
+
+def test_an_agent_can_ask_for_raw_columns():
+    world, table = from_log("click_model").build(Streams(0, 200)), visits()
+    context = world.observe(1)
+    rows = table.iloc[world.row]
+    assert world.problem.raw_column("age", context).tolist() == rows["age"].tolist()
+    assert world.problem.raw_column("device", context).tolist() == rows["device"].fillna("").tolist()
+    np.testing.assert_allclose(world.problem.raw_column("text", context).T, np.stack(rows["text"])[:, 1:], atol=1e-12)
+    for name, message in (("when", "holds times"), ("height", "use one of device, when")):
+        with pytest.raises(UnsupportedProblem, match=message):
+            world.problem.raw_column(name, context)
+
+
+def test_a_declared_log_exports_its_bandit_feedback():
+    assert from_log("logged").bandit_feedback()["reward"].tolist() == visits()["reward"].tolist()
+    with pytest.raises(BadParameter, match="no log to export"):
+        scored().bandit_feedback()
