@@ -28,9 +28,9 @@ class Rows:
     def __init__(self, problem: Problem) -> None:
         self._problem = problem
         self._table = None if problem.preparation is None else problem.preparation()
-        self._columns: dict[str, list[tuple[int, Source]]] = {}
-        for i, source in enumerate(self._table.sources if self._table else ()):
-            self._columns.setdefault(source.column, []).append((i, source))
+        self._columns: dict[str, list[Source]] = {}  # the features of a column lie side by side
+        for source in self._table.sources if self._table else ():
+            self._columns.setdefault(source.column, []).append(source)
         self._warned: set[str] = set()
 
     def context(self, given: Any) -> FloatArray | None:
@@ -100,23 +100,23 @@ class Rows:
 
     def _values(self, table: Preparation, row: Row) -> FloatArray:
         """The features of a row before standardisation, (n,)."""
-        values = np.empty(len(table.sources))
+        values: list[float] = []
         for name, parts in self._columns.items():
-            cell, kind = row[name], parts[0][1].kind
+            cell, kind = row[name], parts[0].kind
             if kind == "word":
                 word = "" if _is_empty(cell) else str(cell).strip()
-                found = [float(source.key == word) for _, source in parts]
+                found = [float(source.key == word) for source in parts]
                 if not any(found):
-                    known = ", ".join(repr(source.key) for _, source in parts)
+                    known = ", ".join(repr(source.key) for source in parts)
                     self._warn(f"word {name}", f"column '{name}' is {word!r:.80}, and counts as none of {known}")
             elif kind in ("number", "list"):
                 numbers = _numbers(name, cell, table.lengths.get(name))
-                found = [numbers[int(source.key)] for _, source in parts]
+                found = [numbers[int(source.key)] for source in parts]
             else:
                 angles = _angles(name, cell)
-                found = [(np.sin, np.cos)[int(source.key)](angles[source.kind]).round(12) for _, source in parts]
-            values[[i for i, _ in parts]] = found
-        return values
+                found = [(np.sin, np.cos)[int(source.key)](angles[source.kind]).round(12) for source in parts]
+            values += found
+        return np.array(values)
 
     def _advice(self) -> str:
         names = [f"{name!r}: ..." for name in self._columns]
@@ -154,13 +154,15 @@ def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
         low, high = ((bound[i] - table.mean[i]) / table.sd[i] for bound in (table.low, table.high))
         return f"'{table.sources[i].column}' is {x[i]:g}, and was standardised to between {low:.2g} and {high:.2g}"
     inside = (table.low <= x) & (x <= table.high)
-    if inside.mean() >= 0.9 and np.log(table.sd[inside]).sum() < _RARE:
+    if np.count_nonzero(inside) >= 0.9 * len(x) and np.log(table.sd[inside]).sum() < _RARE:
         return "its values are as small as those of the table before standardisation"
     return None
 
 
 def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
     """A cell as one finite number, or as a list of ``length``. Texts are refused: 1.250 has two readings."""
+    if length is None and isinstance(cell, int | float) and math.isfinite(cell):
+        return [float(cell)]
     with suppress(TypeError, ValueError):
         numbers = np.asarray(_YES.get(cell.strip().lower(), cell) if isinstance(cell, str) else cell)
         if numbers.dtype.kind in "biufO" and numbers.shape == (() if length is None else (length,)):
