@@ -77,7 +77,7 @@ def problems(root: Path) -> Iterator[str]:
 
 def version(root: Path) -> str:
     """The version that the files have."""
-    return (root / "bandits/version.py").read_text().split('"')[-2]
+    return (root / "bandits/version.py").read_text().partition("__version__ = ")[2].split('"')[1]
 
 
 def build() -> list[Path]:

@@ -327,8 +327,8 @@ class Feedback:
 
     Attributes:
         reward: Reward of the action in each replication, shape (B,), or (N, B) for N learners.
-        regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if it is unknown.
-            It is for the log. Agents must not read it, and a test checks that they do not.
+        regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if it is unknown,
+            which the environment declares with ``regret_unknown = True``. It is for the log: agents must not read it.
         observations: Side observations of each arm, shape (K, B), with 0 where unobserved. For a slate, the outcome at
             each position, shape (M, B), with NaN where unobserved. None without either.
         costs: Consumption of each resource of `Problem.budgets` in this round, shape (D, B); None without budgets.

@@ -52,8 +52,12 @@ class Centralised:
             self._teams.append((copies_of(learner, longer, streams, turns.shape[1], family=n), turns))
         self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
         self._regret = np.full(streams.size, np.nan)  # hidden from agents
+        self._round = 0
 
     def act(self, t: int, context: Any = None) -> IntArray:
+        if t == self._round:  # asked again: every learner has played
+            return self._action
+        self._round = t
         for copies, turns in self._teams:
             for own_round, learners in enumerate(turns, start=(t - 1) * len(turns) + 1):
                 arm = self._action[learners] = copies.act(own_round, context)

@@ -24,7 +24,8 @@ def as_text(table: Any) -> str:
 def _facts(cell: str) -> SimpleNamespace:
     """What a reader must know of a cell with one seed and a full log."""
     source = SimpleNamespace(cell=cell, offset=0)
-    return SimpleNamespace(cell=cell, sources=[source], block=1, agent=f"cell {cell}", environment="its environment")
+    labels = {"agent": f"cell {cell}", "environment": "its environment"}
+    return SimpleNamespace(cell=cell, sources=[source], block=1, checkpoints=None, n_learners=None, **labels)
 
 
 def tables(self: Any, cell: str, columns: Sequence[str] | None = None) -> Any:

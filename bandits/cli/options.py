@@ -148,7 +148,6 @@ class Changes(TrialChanges):
     checkpoints: Annotated[int | None, Option(help="Number of rounds to record, log-spaced.")] = None
     every: Annotated[int | None, Option(help="Record every N-th round instead.")] = None
     pulls: Annotated[bool, Option("--pulls", help="Record how often each arm was played.")] = False
-    trace: Annotated[bool, Option("--trace", help="Record the action of every round, with its probability.")] = False
     per_learner: Annotated[bool, Option("--per-learner", help="Multi-agent settings: log each learner separately.")] = (
         False
     )
@@ -182,6 +181,7 @@ class Changes(TrialChanges):
             "no experiment is needed.",
         ),
     ] = field(default_factory=list)
+    trace: Annotated[bool, Option("--trace", help="Record the action of every round, with its probability.")] = False
 
     def typed(self, *names: str) -> dict[str, Any]:
         """The values of those of these options that were typed."""

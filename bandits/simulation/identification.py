@@ -84,12 +84,12 @@ class Answers:
         """Where there is no answer yet, (B,)."""
         return self._playing > 0.0
 
-    def log(self, t: int, regret: FloatArray) -> dict[str, Any]:
+    def log(self, t: int, regret: FloatArray | None = None) -> dict[str, Any]:
         """Log columns after round t, each (B,). Until there is an answer, simple regret is the mean of ``regret``."""
         columns: dict[str, Any] = {"samples": self._samples.copy(), "answer": self._answers.copy()}
         if self._best is None:
             return columns
         columns |= {"wrong": self._wrong.copy()}
-        if self._gap is not None:
+        if self._gap is not None and regret is not None:
             columns |= {"simple_regret": np.where(self.playing, regret / t, self._answer_gap)}
         return columns

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import hashlib
+from numbers import Real
 from pathlib import Path
 from typing import Any
+
+import numpy as np
 
 from ..store.cache import cache_folder, write_whole
 
@@ -34,7 +37,8 @@ def _as_arrow(data: Any) -> bytes:
     frame = pandas_frame(data)
     frame = frame.set_axis(map(str, frame.columns), axis=1)
     for name in frame.columns[frame.dtypes == "object"]:
-        if pd.api.types.infer_dtype(frame[name]).startswith("mixed"):  # as after reading a spreadsheet
+        mixed = pd.api.types.infer_dtype(frame[name]).startswith("mixed")  # as after reading a spreadsheet
+        if mixed and not frame[name].map(_is_vector).all():
             frame[name] = frame[name].map(str, na_action="ignore")
     table = pa.Table.from_pandas(frame, preserve_index=False).replace_schema_metadata().combine_chunks()
     sink = pa.BufferOutputStream()
@@ -42,6 +46,11 @@ def _as_arrow(data: Any) -> bytes:
         file.write_table(table)
     content: bytes = sink.getvalue().to_pybytes()
     return content
+
+
+def _is_vector(cell: Any) -> bool:
+    """Whether a cell holds a list of numbers, such as an embedding."""
+    return isinstance(cell, list | tuple | np.ndarray) and all(isinstance(entry, Real) for entry in cell)
 
 
 def digest_of(content: bytes) -> str:

@@ -69,3 +69,8 @@ def test_columns_of_all_types_are_plain():
         assert isinstance(frame[name].dtype, np.dtype)
         np.testing.assert_array_equal(frame[name].to_numpy(), values)
     assert frame["category"].fillna("none").tolist() == ["a", "none", "b"]
+
+
+def test_a_column_of_embeddings_stays_numbers():
+    frame = pd.DataFrame({"embedding": [[0.5, 1.0], [2.0, 3.0]], "label": ["a", "b"]})
+    assert [list(cell) for cell in read_table(frame).frame["embedding"]] == [[0.5, 1.0], [2.0, 3.0]]
