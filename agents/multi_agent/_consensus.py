@@ -6,6 +6,7 @@ Mixing keeps their sum over learners, so that a well-mixed count n of one of N l
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from typing import Any
 
 import numpy as np
@@ -32,7 +33,7 @@ def add_rewards(statistics: FloatArray, action: IntArray, reward: FloatArray) ->
             statistics[i, 1, unsigned(action[i, b]), b] += reward[i, b]
 
 
-class Consensus(Family):
+class Consensus(Family, ABC):
     """Running consensus: after each round, every learner adds its pull and reward to its statistics, and mixes them.
 
     Args:
@@ -62,9 +63,9 @@ class Consensus(Family):
             for i in np.flatnonzero(self.mixer.size < peers)[:1]
         ]
 
+    @abstractmethod
     def scores(self, t: int) -> FloatArray:
         """The index of every arm for every learner, once each has played all: shape (N, K, B)."""
-        raise NotImplementedError
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play each arm once, then the one with the largest index."""

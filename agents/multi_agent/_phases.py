@@ -18,6 +18,7 @@ here.
 from __future__ import annotations
 
 import math
+from abc import ABC, abstractmethod
 
 import numpy as np
 from numpy.typing import NDArray
@@ -43,7 +44,7 @@ def phase_end(phase: int, beta: float) -> int:
     return math.ceil(math.pow(phase, beta) * (1.0 - 1e-12))
 
 
-class Phased(ActiveArms):
+class Phased(ActiveArms, ABC):
     """Every learner plays UCB on a small active set of arms, which gossip updates at the end of each phase.
 
     Args:
@@ -109,13 +110,13 @@ class Phased(ActiveArms):
             for messages in arrived:
                 self.hear(t, messages)
 
+    @abstractmethod
     def finish_phase(self, t: int) -> None:
         """Recommend, and ask for a recommendation."""
-        raise NotImplementedError
 
+    @abstractmethod
     def hear(self, t: int, messages: Messages) -> None:
         """Take recommended arms into the active sets."""
-        raise NotImplementedError
 
     def keeps(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its sticky set for certain: shape (N, B)."""
@@ -140,13 +141,13 @@ class Phased(ActiveArms):
         bound: FloatArray = (cost * known + costliest * (np.arange(gaps.shape[1]) < stale[:, None])).sum(axis=1)
         return bound
 
+    @abstractmethod
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
         """From each learner's best and sticky arms, both (N, K), the arms that go on entering its list.
 
         Returns:
             Those that it is told of for ever, (N, K) or (K,), and the number of others that can stay by chance, (N,).
         """
-        raise NotImplementedError
 
     def _dynamic_slots(self, others: int) -> int:
         """Dynamic slots where so many arms are not sticky; more than these make all arms sticky."""
