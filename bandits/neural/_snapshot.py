@@ -153,7 +153,7 @@ class TensorState:
         tensor = self.tensor
         if self.copy is None and tensor.is_leaf and tensor.is_floating_point() and not tensor.is_inference():
             required = tensor.requires_grad  # only such a tensor takes a hook, which then stays
-            tensor.requires_grad_().register_hook(torch.utils.hooks.unserializable_hook(lambda _: self.keep()))  # type: ignore[no-untyped-call]
+            tensor.requires_grad_().register_hook(torch.utils.hooks.unserializable_hook(lambda _: self.keep()))
             tensor.requires_grad_(required)
 
     def restore(self) -> bool:
