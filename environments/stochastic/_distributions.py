@@ -6,6 +6,7 @@ All but the last use the arithmetic of `bandits.numerics` alone, so rewards and 
 from __future__ import annotations
 
 import math
+from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any
 
@@ -18,7 +19,7 @@ from bandits.protocol import FloatArray, IntArray
 __all__ = ["Distributions", "Gamma", "Pareto", "Poisson", "Quantiles", "Samples"]
 
 
-class Distributions:
+class Distributions(ABC):
     """The reward distributions of K arms.
 
     Attributes:
@@ -32,9 +33,9 @@ class Distributions:
     family: str | None = None
     parameter: float | None = None
 
+    @abstractmethod
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         """The reward of each replication's arm in round t, (B,)."""
-        raise NotImplementedError
 
     def divergences(self, best: int) -> FloatArray | None:
         """KL divergence of each arm from the best one, (K,), if they are of a family with one parameter."""
