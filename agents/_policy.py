@@ -83,8 +83,10 @@ class ScorePolicy(Family):
     """
 
     def __init__(self, problem: Problem, streams: Streams, tie: Tie = "first") -> None:
-        self._problem, self._tie = problem, streams.ties if tie == "random" else None
-        self._action, self._best = zeros(streams.size, np.int64), empty(streams.size)
+        self._problem = problem
+        self._tie = streams.ties if tie == "random" else None
+        self._action = zeros(streams.size, np.int64)
+        self._best = empty(streams.size)
 
     def largest(self, t: int, index: FloatArray) -> IntArray:
         """The arm with the largest score, of those that are there: (K, B) to (B,)."""

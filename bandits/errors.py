@@ -99,7 +99,8 @@ class DamagedPart(RunFolderError):
             f"{place}/{path} is damaged ({reason}): 'bandits resume {place}' plays its replications again; "
             "--skip-damaged (in Python: load(..., skip_damaged=True)) reads only the other files"
         )
-        self.path, self.reason = path, reason
+        self.path = path
+        self.reason = reason
 
 
 class NotLogged(UsageError):
@@ -245,7 +246,8 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
 
     Best is a name that it begins, then one with a slip of the keys (two in a long name), then one that has its words.
     """
-    typed, ranked = _words(name), []
+    typed = _words(name)
+    ranked = []
     letters = "".join(typed)
     for each in known:
         words = _words(each if "(" in name else each.partition("(")[0])
@@ -267,7 +269,8 @@ def _words(name: str) -> list[str]:
 
 def _slips(a: str, b: str) -> int:
     """Edit distance: letters left out, added, replaced, or swapped with their neighbour."""
-    before, last = [0], list(range(len(b) + 1))
+    before = [0]
+    last = list(range(len(b) + 1))
     for i in range(len(a)):
         row = [i + 1]
         for j in range(len(b)):

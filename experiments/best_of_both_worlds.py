@@ -18,9 +18,12 @@ from itertools import accumulate
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
 
-ARMS, GAP, HORIZON = 8, 0.125, 100_000
+ARMS = 8
+GAP = 0.125
+HORIZON = 100_000
 STARTS = [start for start in accumulate((int(1.6**n) for n in range(1, 25)), initial=1) if start <= HORIZON]
-HIGH, LOW = [1.0] + [1.0 - GAP] * (ARMS - 1), [GAP] + [0.0] * (ARMS - 1)
+HIGH = [1.0] + [1.0 - GAP] * (ARMS - 1)
+LOW = [GAP] + [0.0] * (ARMS - 1)
 
 EXPERIMENT = register_experiment(
     Experiment(

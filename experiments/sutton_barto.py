@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from bandits import Log
     from bandits.simulation.specs import Spec
 
-TESTBED, SHIFTED = "10-armed testbed", "10-armed testbed, means around 4"
+TESTBED = "10-armed testbed"
+SHIFTED = "10-armed testbed, means around 4"
 
 
 def greedy(epsilon: float) -> Spec:

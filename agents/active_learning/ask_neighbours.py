@@ -56,7 +56,9 @@ class AskNeighbours(ScorePolicy):
         super().__init__(problem, streams)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         self._near = nearest(np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1), neighbours)
-        self.luck, self.against, self._stream = luck, against, streams.agent
+        self.luck = luck
+        self.against = against
+        self._stream = streams.agent
         self.heat = zeros((problem.n_arms, streams.size))
         self._lane = np.arange(streams.size)
 

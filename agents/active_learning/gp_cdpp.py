@@ -67,8 +67,10 @@ class GPCDPP:
         self._kernel = _similarity(x)
         if problem.arm_groups is not None and len(np.unique(problem.arm_groups)) > 1:
             self._kernel = self._kernel * _similarity(_group_moments(x, problem.arm_groups))
-        self.theta, self._links = theta, links_between(x, neighbours)
-        self._problem, self._stream = problem, streams.ties
+        self.theta = theta
+        self._links = links_between(x, neighbours)
+        self._problem = problem
+        self._stream = streams.ties
         self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
         self.used = zeros(streams.size)  # how many labels m counts: it moves once for all that came together
         self._open: list[Any] = [None] * streams.size  # unchecked items, and L: made when they are needed
@@ -103,12 +105,14 @@ class GPCDPP:
 
     def _learn(self, b: int) -> None:
         """Move the mean of unchecked items."""
-        checked, labels = self.known[:, b] != 0.0, ERROR * self.known[:, b]
+        checked = self.known[:, b] != 0.0
+        labels = ERROR * self.known[:, b]
         for group in groups_of(self._links, self.known[:, b] > 0.0):
             labels[group] = -ERROR if len(group) >= FINISHED else ERROR
         weights = np.linalg.solve(self._checked(checked), (labels - self.mean[:, b])[checked])
         self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)
-        self.used[b], self._open[b] = checked.sum(), None
+        self.used[b] = checked.sum()
+        self._open[b] = None
 
     def _checked(self, checked: Any) -> FloatArray:
         return self._kernel[np.ix_(checked, checked)] + 1e-8 * np.eye(int(checked.sum()))
@@ -116,7 +120,8 @@ class GPCDPP:
     def _matrix(self, b: int) -> tuple[IntArray, FloatArray]:
         """Unchecked items, and L for them."""
         checked = self.known[:, b] != 0.0
-        across, m = self._kernel[np.ix_(checked, ~checked)], self.mean[~checked, b]
+        across = self._kernel[np.ix_(checked, ~checked)]
+        m = self.mean[~checked, b]
         covariance = self._kernel[np.ix_(~checked, ~checked)]
         if checked.any():
             covariance = covariance - across.T @ np.linalg.solve(self._checked(checked), across)
@@ -139,7 +144,8 @@ def _similarity(points: FloatArray) -> FloatArray:
     """A Gaussian kernel whose width follows from the mean distance."""
     from scipy.spatial.distance import cdist
 
-    squares, n = cdist(points, points, "sqeuclidean"), len(points)
+    squares = cdist(points, points, "sqeuclidean")
+    n = len(points)
     width = squares.sum() / max(n * (n - 1), 1) / (np.log(max(n - 1, 1) / SHARP) / 2)
     kernel: FloatArray = np.exp(-squares / (2 * width)) if width > 0 else np.ones((n, n))
     return kernel

@@ -65,10 +65,12 @@ class LeverageSampling:
         points = problem.arm_values.reshape(problem.n_arms, -1)
         if degree < 1 or comb(points.shape[1] + degree, degree) > MOST_TERMS:
             raise ValueError(f"degree must be at least 1, and give at most {MOST_TERMS:,} terms, got {degree}")
-        self._terms, n_labels = polynomials(points, degree), min(problem.horizon, problem.n_arms)
+        self._terms = polynomials(points, degree)
+        n_labels = min(problem.horizon, problem.n_arms)
         leverage = leverages(self._terms)
         self._chance = chances(leverage if scores == "leverage" else np.ones(len(points)), n_labels)
-        order, luck = tree_order(points), streams.agent.uniforms(1, 2 * problem.n_arms)
+        order = tree_order(points)
+        luck = streams.agent.uniforms(1, 2 * problem.n_arms)
         self._items = np.zeros((problem.horizon, streams.size), dtype=np.int64)
         for b in range(streams.size):
             for_draw, for_order = np.split(luck[:, b], 2)
@@ -91,7 +93,8 @@ class LeverageSampling:
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         lane = np.arange(action.size)
-        self.labels[action, lane], self.known[action, lane] = feedback.reward, 1.0
+        self.labels[action, lane] = feedback.reward
+        self.known[action, lane] = 1.0
 
     def estimate(self) -> FloatArray:
         """Predicted labels of all items, (K, B)."""

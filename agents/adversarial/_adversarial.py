@@ -34,7 +34,8 @@ def least_loss(loss_sum: FloatArray) -> FloatArray:
 def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: FloatArray) -> None:
     """``p = (1 - mixing) softmax(-rate loss_sum) + mixing / K``, shapes (K, B)."""
     n_arms, size = loss_sum.shape
-    least, total = least_loss(loss_sum), np.zeros(size)
+    least = least_loss(loss_sum)
+    total = np.zeros(size)
     for k in range(n_arms):
         for b in range(size):
             weight = exp(-rate * (loss_sum[k, b] - least[b]))

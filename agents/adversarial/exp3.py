@@ -43,7 +43,8 @@ class EXP3(LossEstimator):
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None, gamma: float = 0.0) -> None:
         check_within("gamma", gamma, "[0, 1]", "it is the share of uniform play")
         super().__init__(problem, streams)
-        self.eta, self.gamma = default_rate(problem, eta), gamma
+        self.eta = default_rate(problem, eta)
+        self.gamma = gamma
 
     def distribution(self, t: int) -> None:
         exponential_weights(self.loss_sum, self.eta, self.gamma, self.p)

@@ -85,7 +85,8 @@ class EXP3S(DrawnArm):
             raise UnsupportedProblem("needs the horizon for its default parameters, got none: pass gamma= and alpha=")
         need_unit_interval(problem)
         super().__init__(problem, streams)
-        n_arms, horizon = problem.n_arms, problem.horizon or 1
+        n_arms = problem.n_arms
+        horizon = problem.horizon or 1
         rate = n_arms * ((changes + 1) * math.log(n_arms * horizon) + math.e) / ((math.e - 1.0) * horizon)
         self.gamma = min(1.0, math.sqrt(rate)) if gamma is None else gamma
         self.alpha = 1.0 / horizon if alpha is None else alpha

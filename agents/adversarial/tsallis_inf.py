@@ -48,7 +48,10 @@ _MOST_STEPS = 50
 def solve(loss_sum: FloatArray, eta: float, z: FloatArray, p: FloatArray) -> None:
     """Write p and z from the z of the round before."""
     n_arms, size = loss_sum.shape
-    least, total, slope, moving = least_loss(loss_sum), np.empty(size), np.empty(size), np.ones(size)
+    least = least_loss(loss_sum)
+    total = np.empty(size)
+    slope = np.empty(size)
+    moving = np.ones(size)
     for k in range(n_arms):
         for b in range(size):
             p[k, b] = 0.5 * eta * (loss_sum[k, b] - least[b])  # g, for now

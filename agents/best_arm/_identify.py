@@ -80,7 +80,8 @@ def decide(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer
     for b in range(answer.size):
         if answer[b] >= 0:
             continue
-        best, least = leader_of(mean, b), np.inf
+        best = leader_of(mean, b)
+        least = np.inf
         for k in range(mean.shape[0]):
             if k != best:
                 evidence = evidence_between(mean[best, b], pulls[best, b], mean[k, b], pulls[k, b], sd)
@@ -101,9 +102,12 @@ class Identifier(Family):
     remembers = ()
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        self.n_arms, size = problem.n_arms, streams.size
+        self.n_arms = problem.n_arms
+        size = streams.size
         shape = (self.n_arms, size)
-        self.pulls, self.reward_sum, self.mean = zeros(shape), zeros(shape), zeros(shape)
+        self.pulls = zeros(shape)
+        self.reward_sum = zeros(shape)
+        self.mean = zeros(shape)
         self.recommended = full(size, -1 if self.n_arms > 1 else 0, np.int64)
         self._action = empty(size, np.int64)
 
@@ -130,7 +134,9 @@ class FixedConfidence(Identifier):
     def __init__(self, problem: Problem, streams: Streams, delta: float, threshold: Threshold) -> None:
         check_delta(delta)
         super().__init__(problem, streams)
-        self.delta, self.threshold, self._sd = delta, threshold, common_noise(problem)
+        self.delta = delta
+        self.threshold = threshold
+        self._sd = common_noise(problem)
 
     def stop_if_clear(self, t: int) -> None:
         """Answer by Chernoff's stopping rule, after t samples: `track_and_stop` has the formulas."""

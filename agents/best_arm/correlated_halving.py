@@ -86,15 +86,18 @@ class CorrelatedHalving(Identifier):
         super().__init__(problem, streams)
         phases = item_schedule(problem.n_arms, budget, problem.n_items or budget)
         self.phases = [size * new for size, new in phases]
-        self._sizes, self._starts = [size for size, _ in phases] + [1], [0, *accumulate(self.phases)]
+        self._sizes = [size for size, _ in phases] + [1]
+        self._starts = [0, *accumulate(self.phases)]
         self.order = streams.ties.permutation(0, problem.n_arms)
         self._lot = np.argsort(self.order, axis=0)  # of equal arms, that with the lower lot wins
-        self.phase, self.round = 0, 0
+        self.phase = 0
+        self.round = 0
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if (phase := bisect_right(self._starts, t - 1) - 1) > self.phase:  # rewards may be late: what is there counts
             self.order[: self._sizes[self.phase]] = self._ranked()
-        self.phase, self.round = phase, t
+        self.phase = phase
+        self.round = t
         self._action[:] = self.order[(t - 1 - self._starts[phase]) % self._sizes[phase]]
         return self._action
 

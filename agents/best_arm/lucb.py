@@ -79,12 +79,15 @@ def choose_pair(
         proved = log(factor * t * t * t * t)
         evidence = practical_evidence(samples_so_far(pulls, b), delta) if practical else proved
         spread = scale * np.sqrt(0.5 * evidence)
-        best, rival, top = leader_of(mean, b), -1, -np.inf
+        best = leader_of(mean, b)
+        rival = -1
+        top = -np.inf
         for k in range(mean.shape[0]):
             bound = mean[k, b] + spread / np.sqrt(pulls[k, b])
             if k != best and bound > top:
                 rival, top = k, bound
-        pair[0, b], pair[1, b] = best, rival
+        pair[0, b] = best
+        pair[1, b] = rival
         answer[b] = best if top - mean[best, b] + spread / np.sqrt(pulls[best, b]) < epsilon else -1
 
 
@@ -114,10 +117,12 @@ def choose_pair_by_bounds(
             evidence = practical_evidence(samples_so_far(pulls, b), delta)
             for k in range(mean.shape[0]):
                 lower[k, b], upper[k, b] = bounds(mean[k, b], pulls[k, b], evidence, sd)
-        best, rival = leader_of(mean, b), -1
+        best = leader_of(mean, b)
+        rival = -1
         for k in range(mean.shape[0]):
             rival = k if k != best and (rival < 0 or upper[k, b] > upper[rival, b]) else rival
-        pair[0, b], pair[1, b] = best, rival
+        pair[0, b] = best
+        pair[1, b] = rival
         answer[b] = best if upper[rival, b] - lower[best, b] < epsilon else -1
 
 
@@ -155,7 +160,8 @@ class LUCB(FixedConfidence):
 
     def step(self, action: IntArray) -> None:
         """Choose the next pairs, or answer."""
-        practical, scale = self.threshold == "practical", 2.0 * self._sd or 1.0
+        practical = self.threshold == "practical"
+        scale = 2.0 * self._sd or 1.0
         state = self.mean, self.pulls, self.steps, self.delta, practical, scale, self.epsilon
         choose_pair(*state, action, self.pair, self.recommended)
 
@@ -166,7 +172,8 @@ class KLLUCB(LUCB):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self.lower, self.upper = np.zeros_like(self.mean), np.ones_like(self.mean)
+        self.lower = np.zeros_like(self.mean)
+        self.upper = np.ones_like(self.mean)
 
     def step(self, action: IntArray) -> None:
         practical = self.threshold == "practical"

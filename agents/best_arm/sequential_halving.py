@@ -67,16 +67,19 @@ class SequentialHalving(Identifier):
         self.mean[:] = -HUGE  # an arm whose rewards are all late or lost comes last
         self.keep_samples = keep_samples
         self.phases = [s * n for s, n in phases]
-        self._sizes, self._ends = [s for s, _ in phases], np.cumsum(self.phases)
+        self._sizes = [s for s, _ in phases]
+        self._ends = np.cumsum(self.phases)
         self.order = np.tile(np.arange(problem.n_arms)[:, None], (1, streams.size))  # those left come first
-        self.phase, self.round = 0, 0
+        self.phase = 0
+        self.round = 0
 
     def act(self, t: int, context: Any = None) -> IntArray:
         phase = int(np.searchsorted(self._ends, t))
         if phase > self.phase:  # rewards may be late or missing: what is there counts
             self.answer()  # before the samples of the last phase are gone
             self._halve(self._sizes[self.phase])
-        self.phase, self.round = phase, t
+        self.phase = phase
+        self.round = t
         turn = 0
         if phase < len(self._sizes):
             start = int(self._ends[phase - 1]) if phase else 0
@@ -103,4 +106,5 @@ class SequentialHalving(Identifier):
         means = np.take_along_axis(self.mean, self.order[:left], axis=0)
         self.order[:left] = np.take_along_axis(self.order[:left], np.argsort(-means, axis=0, kind="stable"), axis=0)
         if not self.keep_samples:
-            self.pulls[:], self.reward_sum[:] = 0.0, 0.0
+            self.pulls[:] = 0.0
+            self.reward_sum[:] = 0.0

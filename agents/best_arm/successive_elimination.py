@@ -38,7 +38,8 @@ def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray) -> Non
     """Active arm with the fewest pulls, the lowest of equals: pulls and active are (K, B)."""
     fewest = np.empty(action.size)
     for b in range(action.size):
-        action[b], fewest[b] = 0, np.inf
+        action[b] = 0
+        fewest[b] = np.inf
     for k in range(pulls.shape[0]):
         for b in range(action.size):
             better = (active[k, b] > 0.0) & (pulls[k, b] < fewest[b])
@@ -55,7 +56,9 @@ def eliminate(
     factor = c * mean.shape[0] / delta
     for b in range(answer.size):
         n = pulls[last[b], b]
-        best, complete, samples = -np.inf, True, 0.0
+        best = -np.inf
+        complete = True
+        samples = 0.0
         for k in range(mean.shape[0]):
             samples += pulls[k, b]
             complete &= (active[k, b] == 0.0) | (pulls[k, b] >= n)

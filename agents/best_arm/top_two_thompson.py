@@ -38,7 +38,9 @@ def challenge(mean: FloatArray, pulls: FloatArray, sd: float, coin: FloatArray, 
     for b in range(action.size):
         if coin[b] < beta:
             continue
-        leader, rival, least = action[b], -1, np.inf
+        leader = action[b]
+        rival = -1
+        least = np.inf
         p, n = mean[leader, b], pulls[leader, b]
         for k in range(mean.shape[0]):
             q, u = mean[k, b], pulls[k, b]
@@ -68,7 +70,9 @@ class TopTwoThompson(FixedConfidence):
     ) -> None:
         check_within("beta", beta, "(0, 1)", "it is the probability of playing the leader")
         super().__init__(problem, streams, delta, threshold)
-        self.beta, self._stream, self._best = beta, streams.agent, np.empty(streams.size)
+        self.beta = beta
+        self._stream = streams.agent
+        self._best = np.empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._sd > 0.0:

@@ -42,7 +42,9 @@ def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
     n_arms = pulls.shape[0]
     for b in range(action.size):
         samples = samples_so_far(pulls, b)  # not t: with late rewards, arms of small weight would hardly be played
-        fewest, behind, forced = 0, 0, np.sqrt(samples) - 0.5 * n_arms
+        fewest = 0
+        behind = 0
+        forced = np.sqrt(samples) - 0.5 * n_arms
         for k in range(1, n_arms):
             fewest = k if pulls[k, b] < pulls[fewest, b] else fewest
             lag = samples * (weights[k, b] - weights[behind, b]) - pulls[k, b] + pulls[behind, b]

@@ -67,7 +67,8 @@ class ESCB(ListPolicy):
         if problem.lists is None and (n_lists := math.comb(problem.n_arms, places)) > MOST:
             raise UnsupportedProblem(f"can enumerate at most {MOST:,} slates, got {n_lists:,}: use cts")
         every = combinations(range(problem.n_arms), places)
-        self.c, self._lists = c, np.array([*every]) if problem.lists is None else problem.lists
+        self.c = c
+        self._lists = np.array([*every]) if problem.lists is None else problem.lists
         self._action = np.zeros((places, streams.size), dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:

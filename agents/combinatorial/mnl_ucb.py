@@ -43,7 +43,8 @@ def highest_attractions(sold: FloatArray, epochs: FloatArray, epoch: FloatArray,
         factor = c * log(np.sqrt(float(len(out))) * epoch[b] + 1.0)
         for k in range(len(out)):
             n = epochs[k, b]
-            v, x = sold[k, b] / max(n, 1.0), factor / max(n, 1.0)
+            v = sold[k, b] / max(n, 1.0)
+            x = factor / max(n, 1.0)
             out[k, b] = min(1.0, v + np.sqrt(v * x) + x) if n > 0.0 else 1.0
 
 
@@ -67,8 +68,10 @@ class MNLUCB(ListPolicy):
         super().__init__(problem, streams)
         if problem.prices is None:
             raise UnsupportedProblem("needs item prices, as in the environment assortment: without prices, use cucb")
-        self.c, self._prices = c, problem.prices
-        self.epochs, self.epoch = np.zeros_like(self.seen), np.ones(streams.size)
+        self.c = c
+        self._prices = problem.prices
+        self.epochs = np.zeros_like(self.seen)
+        self.epoch = np.ones(streams.size)
         self.goes_on = np.zeros(streams.size, dtype=np.bool_)
         self.offered = np.full((problem.n_places or 1, streams.size), -1)
 

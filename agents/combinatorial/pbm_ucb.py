@@ -46,7 +46,8 @@ class PBMUCB(ListPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
         check_positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
-        self.c, self.looked = c, np.zeros_like(self.seen)
+        self.c = c
+        self.looked = np.zeros_like(self.seen)
         self._looks = np.ones(problem.n_places or 1) if problem.looks is None else problem.looks
 
     def act(self, t: int, context: Any = None) -> IntArray:

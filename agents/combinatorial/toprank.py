@@ -62,7 +62,9 @@ def compare(
 @kernel
 def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
     """Peel off, again and again, the articles that none of the rest is better than."""
-    n_arms, level, left = block.shape[0], 0, block.shape[0]
+    n_arms = block.shape[0]
+    level = 0
+    left = block.shape[0]
     for k in range(n_arms):
         block[k, b] = n_arms  # in no block yet
     while left > 0:
@@ -99,9 +101,12 @@ class TopRank(ListPolicy):
             raise UnsupportedProblem("needs every ranking to be allowed, got a restricted set of slates: use cucb")
         horizon = known_horizon(problem, "for its threshold", "use cascade_ucb1")
         super().__init__(problem, streams)
-        self._horizon, self._stream = float(horizon), streams.agent
+        self._horizon = float(horizon)
+        self._stream = streams.agent
         shape = (problem.n_arms, *self.seen.shape)
-        self.lead, self.count, self.better = np.zeros(shape), np.zeros(shape), np.zeros(shape, dtype=np.bool_)
+        self.lead = np.zeros(shape)
+        self.count = np.zeros(shape)
+        self.better = np.zeros(shape, dtype=np.bool_)
         self.block = np.zeros(self.seen.shape, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -75,7 +75,8 @@ class BulkPolicy(ScorePolicy, ABC):
         model = action if len(models.gram) > 1 else np.zeros_like(action)
         changed: list[int] = np.flatnonzero(np.bincount(model)).tolist()
         for m in changed:
-            gram, moment = models.gram[m, :, 0].copy(), models.moment[:, m, 0].copy()
+            gram = models.gram[m, :, 0].copy()
+            moment = models.moment[:, m, 0].copy()
             add_rows(gram, moment, x, reward, np.flatnonzero(model == m))
             models.gram[m, :, 0], models.moment[:, m, 0] = gram, moment
         return changed
@@ -100,7 +101,9 @@ class SharedModels:
     """What `act` reads of a `Ridge` or a `Posterior`, with the models of its first lane in all of N lanes."""
 
     def __init__(self, models: Any, size: int) -> None:
-        self._models, self._size, self.dimension = models, size, models.dimension
+        self._models = models
+        self._size = size
+        self.dimension = models.dimension
 
     @cached_property
     def theta(self) -> FloatArray:
@@ -118,7 +121,8 @@ class SharedModels:
     def _factors(self) -> tuple[FloatArray, IntArray, bool, FloatArray]:
         """The first arguments of `write_draws`."""
         models = self._models
-        lower, whitened = np.ascontiguousarray(models.lower[..., 0]), models.moment[..., 0].T.copy()
+        lower = np.ascontiguousarray(models.lower[..., 0])
+        whitened = models.moment[..., 0].T.copy()
         for factor, right in zip(lower, whitened, strict=True):
             solve_lower(factor[:, None], right[:, None])
         order, rows = _substitution_order(models.d)

@@ -20,20 +20,26 @@ ROWS = 32  # that are added to a gram in one pass
 def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """Write ``x' inverse x`` of every arm, (K, N), at least 0: inverse is (M, n), x (d, K, N) or (d, 1, N)."""
     d, n_vectors, size = x.shape
-    tile, totals, zero = np.empty(d * TILE), np.empty(TILE), load(np.zeros(8), 0)
+    tile = np.empty(d * TILE)
+    totals = np.empty(TILE)
+    zero = load(np.zeros(8), 0)
     for first in range(0, size, TILE):
         for a in range(len(out)):
             for i in range(d if a < n_vectors else 0):
                 for b in range(TILE):
                     tile[unsigned(i * TILE + b)] = x[i, a, unsigned(first + b)]
-            matrix, p = inverse[a if len(inverse) > 1 else 0], 0
+            matrix = inverse[a if len(inverse) > 1 else 0]
+            p = 0
             totals.fill(0.0)
             for i in range(d):
                 r0 = r1 = r2 = r3 = zero
                 for j in range(i):
-                    entry, at = matrix[unsigned(p + j)], j * TILE
-                    r0, r1 = r0 + entry * load(tile, at), r1 + entry * load(tile, at + 8)
-                    r2, r3 = r2 + entry * load(tile, at + 16), r3 + entry * load(tile, at + 24)
+                    entry = matrix[unsigned(p + j)]
+                    at = j * TILE
+                    r0 = r0 + entry * load(tile, at)
+                    r1 = r1 + entry * load(tile, at + 8)
+                    r2 = r2 + entry * load(tile, at + 16)
+                    r3 = r3 + entry * load(tile, at + 24)
                 for k, row in enumerate((r0, r1, r2, r3)):
                     own = load(tile, i * TILE + 8 * k)
                     store(totals, 8 * k, load(totals, 8 * k) + own * (2.0 * row + matrix[unsigned(p + i)] * own))
@@ -60,19 +66,27 @@ def write_draws(
         out: The draws.
     """
     d, n_models, size = out.shape
-    tile, source, target = np.empty(d * TILE), noise.reshape(-1), out.reshape(-1)
+    tile = np.empty(d * TILE)
+    source = noise.reshape(-1)
+    target = out.reshape(-1)
     for m in range(n_models):
         for first in range(0, size, TILE):
-            own, p = entries[m], 0
+            own = entries[m]
+            p = 0
             for i in range(d - 1, -1, -1):
-                at, mean = (m * d + i) * size + first, whitened[m, i]
-                r0, r1 = mean + load(v, first) * load(source, at), mean + load(v, first + 8) * load(source, at + 8)
+                at = (m * d + i) * size + first
+                mean = whitened[m, i]
+                r0 = mean + load(v, first) * load(source, at)
+                r1 = mean + load(v, first + 8) * load(source, at + 8)
                 r2 = mean + load(v, first + 16) * load(source, at + 16)
                 r3 = mean + load(v, first + 24) * load(source, at + 24)
                 for q in range(p, p + d - 1 - i):
-                    entry, at = own[unsigned(q)], rows[unsigned(q)] * TILE
-                    r0, r1 = r0 - entry * load(tile, at), r1 - entry * load(tile, at + 8)
-                    r2, r3 = r2 - entry * load(tile, at + 16), r3 - entry * load(tile, at + 24)
+                    entry = own[unsigned(q)]
+                    at = rows[unsigned(q)] * TILE
+                    r0 = r0 - entry * load(tile, at)
+                    r1 = r1 - entry * load(tile, at + 8)
+                    r2 = r2 - entry * load(tile, at + 16)
+                    r3 = r3 - entry * load(tile, at + 24)
                 p += d - i
                 for k, rest in enumerate((r0, r1, r2, r3)):
                     solved = rest / own[p - 1] if divide else rest * (1.0 / own[p - 1])
@@ -88,7 +102,8 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
     """
     d = len(moment)
     width = (d + 16) & ~15
-    square, tile = np.zeros(width * width), np.zeros(ROWS * width)
+    square = np.zeros(width * width)
+    tile = np.zeros(ROWS * width)
     for i in range(d):
         square[d * width + i] = moment[i]
         for j in range(i + 1):
@@ -102,12 +117,21 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
                 tile[unsigned(r * width + i)] = x[row, i]
         for i in range(0, d + 1, 2):
             for j in range(0, i + 2, 16):
-                p, q = i * width + j, (i + 1) * width + j
-                s0, s1, s2, s3 = load(square, p), load(square, p + 8), load(square, q), load(square, q + 8)
+                p = i * width + j
+                q = (i + 1) * width + j
+                s0 = load(square, p)
+                s1 = load(square, p + 8)
+                s2 = load(square, q)
+                s3 = load(square, q + 8)
                 for at in range(0, n * width, width):
-                    left, right = load(tile, at + j), load(tile, at + j + 8)
-                    upper, lower = tile[unsigned(at + i)], tile[unsigned(at + i + 1)]
-                    s0, s1, s2, s3 = s0 + upper * left, s1 + upper * right, s2 + lower * left, s3 + lower * right
+                    left = load(tile, at + j)
+                    right = load(tile, at + j + 8)
+                    upper = tile[unsigned(at + i)]
+                    lower = tile[unsigned(at + i + 1)]
+                    s0 = s0 + upper * left
+                    s1 = s1 + upper * right
+                    s2 = s2 + lower * left
+                    s3 = s3 + lower * right
                 store(square, p, s0)
                 store(square, p + 8, s1)
                 store(square, q, s2)

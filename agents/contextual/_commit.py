@@ -55,13 +55,16 @@ class QueryAndCommit:
     """
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, repeats: IntArray) -> None:
-        self.arms, self.repeats = arms, repeats
+        self.arms = arms
+        self.repeats = repeats
         self.reward_sum, self.received = np.zeros((2, arms.size, streams.size))
         self._ends = np.cumsum(repeats)
-        self._query, self._lane = np.zeros(problem.n_arms, dtype=np.int64), np.arange(streams.size)
+        self._query = np.zeros(problem.n_arms, dtype=np.int64)
+        self._lane = np.arange(streams.size)
         self._query[arms] = np.arange(arms.size)
         self._action = np.empty(streams.size, dtype=np.int64)
-        self.committed, self.queries = np.full(streams.size, -1), True
+        self.committed = np.full(streams.size, -1)
+        self.queries = True
 
     @property
     def n_queries(self) -> int:

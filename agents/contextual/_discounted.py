@@ -55,13 +55,15 @@ def add(
     model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Add ``x x'`` to both matrices (M, n, B) of each lane's model, and ``r x`` to its moment (d, M, B)."""
-    own, p = 1 if gram.shape[0] > 1 else 0, 0
+    own = 1 if gram.shape[0] > 1 else 0
+    p = 0
     for i in range(x.shape[0]):
         for b in range(reward.size):
             moment[i, unsigned(own * model[b]), b] += weight[b] * reward[b] * x[i, b]
         for j in range(i + 1):
             for b in range(reward.size):
-                m, square = unsigned(own * model[b]), weight[b] * x[i, b] * x[j, b]
+                m = unsigned(own * model[b])
+                square = weight[b] * x[i, b] * x[j, b]
                 gram[m, p, b] += square
                 second[m, p, b] += square
             p += 1
@@ -73,7 +75,8 @@ def write_spreads(lower: FloatArray, second: FloatArray, x: FloatArray, out: Flo
 
     x is (d, K, B) or (d, 1, B), lower and second (M, n, B) with one model for all arms or one for each.
     """
-    own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if lower.shape[0] > 1 else 0
+    own_x = 1 if x.shape[1] > 1 else 0
+    own_model = 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
         m = a * own_model
         u = solve(lower[m], x[:, a * own_x])
@@ -83,7 +86,8 @@ def write_spreads(lower: FloatArray, second: FloatArray, x: FloatArray, out: Flo
 @kernel
 def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """``x' gram^-1 x`` of every arm (K, B), from the factors of the grams."""
-    own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if lower.shape[0] > 1 else 0
+    own_x = 1 if x.shape[1] > 1 else 0
+    own_model = 1 if lower.shape[0] > 1 else 0
     for a in range(out.shape[0]):
         u = x[:, a * own_x].copy()
         solve_lower(lower[a * own_model], u)
@@ -97,7 +101,8 @@ def write_inverse_squares(lower: FloatArray, x: FloatArray, out: FloatArray) -> 
 @kernel
 def lower_product(lower: FloatArray, x: FloatArray) -> FloatArray:
     """Product (d, B) of a lower triangular matrix (n, B) and a vector (d, B)."""
-    out, p = np.zeros(x.shape), 0
+    out = np.zeros(x.shape)
+    p = 0
     for i in range(x.shape[0]):
         for j in range(i + 1):
             for b in range(x.shape[1]):
@@ -117,7 +122,8 @@ class DiscountedRidge(Ridge):
 
     def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
         super().__init__(n_models, n_features, size, ridge)
-        self.second, self.lower = self.gram.copy(), np.sqrt(self.gram)
+        self.second = self.gram.copy()
+        self.lower = np.sqrt(self.gram)
         self.gamma = 1.0
         self.latest = np.zeros(size, dtype=np.int64)
 
@@ -148,7 +154,8 @@ class DiscountedRidge(Ridge):
 
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
         """Draw every model's parameter from N(theta, v^2 spread) for round t: (d, M, B)."""
-        out, factor = self.theta.copy(), empty(self.gram[0].shape)
+        out = self.theta.copy()
+        factor = empty(self.gram[0].shape)
         normals = stream.normals(t, self.dimension).reshape(len(self.gram), self.d, -1)
         for m, z in enumerate(normals):
             cholesky(self.second[m], self.d, self.ridge, factor)

@@ -78,7 +78,8 @@ def _written(value: Any) -> str:
             return f"{{{', '.join(sorted(f'{_written(key)}: {_written(item)}' for key, item in entries.items()))}}}"
     if inspect.isroutine(value) or isinstance(value, np.ufunc):
         return _name_of(value)
-    name, given = _name_of(type(value)), _changed(value)
+    name = _name_of(type(value))
+    given = _changed(value)
     if name == "Pipeline" and given.keys() == {"steps"}:
         steps = [step for _, step in value.steps]
         if [key for key, _ in _named("make_pipeline")(*steps).steps] == [key for key, _ in value.steps]:
@@ -96,7 +97,8 @@ def _changed(value: Any) -> dict[str, Any]:
 
 def _name_of(target: Any) -> str:
     """The name by which `_named` finds a class or function."""
-    name, module = target.__name__, getattr(target, "__module__", None) or ""
+    name = target.__name__
+    module = getattr(target, "__module__", None) or ""
     package = module.partition(".")[0]
     paths = (f"{package}.{name}", f"{module}.{name}") if _builds_on_scikit_learn(package) else ()
     for candidate in (*paths, f"np.{name}" if isinstance(target, np.ufunc) else name):
@@ -129,7 +131,8 @@ def _read(node: ast.expr) -> Any:
             return _read(ast.Call(node, [], [])) if isinstance(target, type) else target
         case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords):
             target = _named(ast.unparse(callee))
-            positional, named = [*map(_read, arguments)], {str(key.arg): _read(key.value) for key in keywords}
+            positional = [*map(_read, arguments)]
+            named = {str(key.arg): _read(key.value) for key in keywords}
             try:
                 built = target(*positional, **named)
             except TypeError as error:

@@ -161,13 +161,19 @@ class LinearPolicy(BulkPolicy):
     ) -> None:
         super().__init__(problem, streams, tie)
         self.context, n_models = models_of(problem, disjoint)
-        self.n_arms, size, d = problem.n_arms, streams.size, self.context.n_features
+        self.n_arms = problem.n_arms
+        size = streams.size
+        d = self.context.n_features
         self.models = self.regression(copies * n_models, d, size, ridge_of(self.context, ridge, noise))
         if noise is not None and noise.learnt:
-            self.noise, noise.ridge = noise, self.models.ridge
+            self.noise = noise
+            noise.ridge = self.models.ridge
         self._x = empty((d, 1, size))
-        self._chosen, self._ones, self._factor = empty((d, size)), np.ones(size), empty(size)
-        self._scores, self._squares = empty((self.n_arms, size)), empty((self.n_arms, size))
+        self._chosen = empty((d, size))
+        self._ones = np.ones(size)
+        self._factor = empty(size)
+        self._scores = empty((self.n_arms, size))
+        self._squares = empty((self.n_arms, size))
 
     @classmethod
     def state_size(cls, problem: Problem) -> int:

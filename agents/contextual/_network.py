@@ -60,7 +60,8 @@ def write_inputs(weights: FloatArray, x: FloatArray, at: int, b: int, units: Flo
 def activate_by_lane(inner: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """`activate` with the same bits, for few lanes."""
     width = (len(inner) + 7) & ~7
-    weights, units = np.zeros(len(x) * width), np.empty(width)
+    weights = np.zeros(len(x) * width)
+    units = np.empty(width)
     for b in range(out.shape[2]):
         copy_weights(inner, b, weights, width)
         for a in range(out.shape[1]):
@@ -74,18 +75,23 @@ def descend(
     inner: FloatArray, outer: FloatArray, x: FloatArray, model: IntArray, reward: FloatArray, rate: float
 ) -> None:
     """Take a step on each observation, in one lane after the other: x is (d, n, B), model and reward (n, B)."""
-    (h, d, size), width = inner.shape, (len(inner) + 7) & ~7
-    weights, units, change = np.zeros(d * width), np.empty(width), np.zeros(width)
+    h, d, size = inner.shape
+    width = (len(inner) + 7) & ~7
+    weights = np.zeros(d * width)
+    units = np.empty(width)
+    change = np.zeros(width)
     for b in range(size):
         copy_weights(inner, b, weights, width)
         for at in range(x.shape[1]):
             write_inputs(weights, x, at, b, units)
-            m, square = unsigned(model[at, b]), 0.0
+            m = unsigned(model[at, b])
+            square = 0.0
             for i in range(d):
                 square += x[i, at, b] * x[i, at, b]
             prediction, slope = 0.0, 1e-12  # the slope is the squared length of the gradient
             for j in range(h):
-                unit, weight = units[j] if units[j] > 0.0 else 0.0, outer[j, m, b]
+                unit = units[j] if units[j] > 0.0 else 0.0
+                weight = outer[j, m, b]
                 prediction += unit * weight
                 slope += unit * unit + (weight * weight * square if unit > 0.0 else 0.0)
             step = rate * (reward[at, b] - prediction) / slope

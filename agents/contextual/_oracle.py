@@ -48,8 +48,12 @@ class Model:
     """
 
     def __init__(self, text: str, seed: int, x: FloatArray, reward: FloatArray) -> None:
-        self._text, self._seed, self._values = text, seed, np.unique(reward)
-        self.count, self.total, self.usable = len(reward), sum(reward.tolist()), False
+        self._text = text
+        self._seed = seed
+        self._values = np.unique(reward)
+        self.count = len(reward)
+        self.total = sum(reward.tolist())
+        self.usable = False
         if len(self._values) < 2:
             return
         self.usable = (error := self._fit(x, reward)) is None
@@ -109,7 +113,8 @@ class _Models:
         if (j, m, b) not in self._last or self._last[j, m, b][0] != n:
             own = np.flatnonzero(oracle.model[: oracle.pulls[:, b].sum(), b] == m)[:n]
             rows = own.repeat(oracle.times[own, j, b])
-            x, reward = np.ascontiguousarray(oracle.features[rows, :, b]), oracle.reward[rows, b]
+            x = np.ascontiguousarray(oracle.features[rows, :, b])
+            reward = oracle.reward[rows, b]
             seed = int(oracle.seed[b]) + 7919 * (j + oracle.times.shape[1] * m)
             key = oracle.text, seed, hashlib.sha256(x.tobytes() + reward.tobytes()).digest()
             _alive[key] = model = _alive.get(key) or Model(oracle.text, seed, x, reward)
@@ -130,18 +135,26 @@ class Oracle:
     """
 
     def __init__(self, text: str, refit: float, shape: tuple[int, int, int], streams: Streams) -> None:
-        (replicates, n_models, d), size = shape, streams.size
-        self.text, self._growth, self._models = text, 1.0 + refit, _Models()
-        self.features, self.reward = np.zeros((1, d, size)), np.zeros((1, size))
-        self.model, self.times = np.zeros((1, size), np.int64), np.zeros((1, replicates, size), np.uint8)
-        self.pulls, self.fitted = zeros((n_models, size), np.int64), zeros((n_models, size), np.int64)
-        self.low, self.high = np.full(size, np.inf), np.full(size, -np.inf)
+        replicates, n_models, d = shape
+        size = streams.size
+        self.text = text
+        self._growth = 1.0 + refit
+        self._models = _Models()
+        self.features = np.zeros((1, d, size))
+        self.reward = np.zeros((1, size))
+        self.model = np.zeros((1, size), np.int64)
+        self.times = np.zeros((1, replicates, size), np.uint8)
+        self.pulls = zeros((n_models, size), np.int64)
+        self.fitted = zeros((n_models, size), np.int64)
+        self.low = np.full(size, np.inf)
+        self.high = np.full(size, -np.inf)
         self.seed = (streams.agent.uniforms(0, 1)[0] * 2**31).astype(np.int64)
 
     def add(self, action: IntArray, x: FloatArray, reward: FloatArray, seen: FloatArray, times: Any = 1) -> None:
         """Keep one observation of each lane where ``seen`` is not 0: x is (d, B), times (J, B), the rest (B,)."""
         lanes = np.flatnonzero(seen)
-        row, model = self.pulls.sum(axis=0)[lanes], action[lanes] if len(self.pulls) > 1 else 0 * lanes
+        row = self.pulls.sum(axis=0)[lanes]
+        model = action[lanes] if len(self.pulls) > 1 else 0 * lanes
         if (row >= len(self.reward)).any():
             tables = self.features, self.reward, self.model, self.times
             self.features, self.reward, self.model, self.times = (np.concatenate([a, np.zeros_like(a)]) for a in tables)

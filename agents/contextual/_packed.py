@@ -62,7 +62,8 @@ def add_observation(
 @kernel
 def product(packed: FloatArray, x: FloatArray) -> FloatArray:
     """Product (d, B) of a symmetric matrix (n, B) and a vector (d, B)."""
-    out, p = np.zeros(x.shape), 0
+    out = np.zeros(x.shape)
+    p = 0
     for i in range(x.shape[0]):
         for j in range(i):
             for b in range(x.shape[1]):
@@ -84,7 +85,9 @@ def sherman_morrison(
     u = inverse x,    gain = w / (1 + w x'u)
     inverse -= gain u u',    theta += gain (r - x'theta) u,    log_det += log(1 + w x'u)
     """
-    u, gain, residual = product(inverse, x), np.zeros(reward.size), reward.astype(np.float64)
+    u = product(inverse, x)
+    gain = np.zeros(reward.size)
+    residual = reward.astype(np.float64)
     for i in range(x.shape[0]):
         for b in range(reward.size):
             gain[b] += x[i, b] * u[i, b]
@@ -206,10 +209,13 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
 
     x is (d, K, B) or (d, 1, B), and inverse (M, n, B) with one model for all arms or one for each.
     """
-    own_x, own_model = 1 if x.shape[1] > 1 else 0, 1 if inverse.shape[0] > 1 else 0
+    own_x = 1 if x.shape[1] > 1 else 0
+    own_model = 1 if inverse.shape[0] > 1 else 0
     row = np.empty(out.shape[1])
     for a in range(out.shape[0]):
-        k, m, p = a * own_x, a * own_model, 0
+        k = a * own_x
+        m = a * own_model
+        p = 0
         for b in range(row.size):
             out[a, b] = 0.0
         for i in range(x.shape[0]):

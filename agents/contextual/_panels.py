@@ -86,7 +86,8 @@ def corner_sum(matrix: FloatArray, i: int, r: int, x: FloatArray, total: float) 
 @lean_kernel
 def add_rows(matrix: FloatArray, d: int, i: int, weights: FloatArray, out: FloatArray, width: int) -> None:
     """``out[:width] += panel' weights[i : i + 8]``; it may go on to a multiple of 8. Weights beyond d are 0."""
-    starts, ahead = starts_of(i, d), start(i + 8 if width > i else i - 8)
+    starts = starts_of(i, d)
+    ahead = start(i + 8 if width > i else i - 8)
     for j in range(0, min(i, width), 8):
         prefetch(matrix, ahead + 8 * j)
         total = load(out, j)
@@ -118,7 +119,8 @@ def square(matrix: FloatArray, d: int, x: FloatArray, sums: FloatArray, block: F
         add_row_products(matrix, d, i, x, sums, block)
         for r in range(8):
             if i + r < d:
-                k, diagonal = unsigned(i + r), matrix[unsigned(start(i + r) + i + r)]
+                k = unsigned(i + r)
+                diagonal = matrix[unsigned(start(i + r) + i + r)]
                 total += x[k] * (2.0 * corner_sum(matrix, i, r, x, sums[k]) + diagonal * x[k])
     return total
 
@@ -130,7 +132,11 @@ def write_eight_squares(matrix: FloatArray, d: int, x: FloatArray, out: FloatArr
         out[r] = 0.0
     zero = total = load(out, 0)
     for i in range(0, d, 4):
-        p, first, second, third, fourth = starts_of(i, d), zero, zero, zero, zero
+        p = starts_of(i, d)
+        first = zero
+        second = zero
+        third = zero
+        fourth = zero
         for j in range(i):
             entries = load(x, 8 * j)
             first = first + matrix[unsigned(p[0] + j)] * entries
@@ -143,7 +149,8 @@ def write_eight_squares(matrix: FloatArray, d: int, x: FloatArray, out: FloatArr
         store(block, 24, fourth)
         for r in range(4):
             if i + r < d:
-                row, entries = load(block, 8 * r), load(x, 8 * (i + r))
+                row = load(block, 8 * r)
+                entries = load(x, 8 * (i + r))
                 for k in range(r):
                     row = row + matrix[unsigned(p[r] + i + k)] * load(x, 8 * (i + k))
                 total = total + entries * (2.0 * row + matrix[unsigned(p[r] + i + r)] * entries)
@@ -185,18 +192,25 @@ def rotate_in(lower: FloatArray, d: int, x: FloatArray, cos: FloatArray, sin: Fl
             prefetch(lower, start(i + 8) + 8 * j)
             read_block(lower, starts, j, block)
             for k in range(8):
-                c, s, column = cos[unsigned(j + k)], sin[unsigned(j + k)], load(block, 8 * k)
+                c = cos[unsigned(j + k)]
+                s = sin[unsigned(j + k)]
+                column = load(block, 8 * k)
                 store(block, 8 * k, c * column + s * rest)
                 rest = c * rest - s * column
             write_block(lower, starts, j, block)
         store(x, i, rest)
         for j in range(i, min(i + 8, d)):
-            p, new = unsigned(start(j) + j), x[unsigned(j)]
+            p = unsigned(start(j) + j)
+            new = x[unsigned(j)]
             root = np.sqrt(lower[p] * lower[p] + new * new)
-            c, s = lower[p] / root, new / root
-            lower[p], cos[unsigned(j)], sin[unsigned(j)] = root, c, s
+            c = lower[p] / root
+            s = new / root
+            lower[p] = root
+            cos[unsigned(j)] = c
+            sin[unsigned(j)] = s
             for row in range(j + 1, min(i + 8, d)):
-                p, k = unsigned(start(row) + j), unsigned(row)
+                p = unsigned(start(row) + j)
+                k = unsigned(row)
                 lower[p], x[k] = c * lower[p] + s * x[k], c * x[k] - s * lower[p]
 
 
@@ -209,7 +223,9 @@ def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
         for j in range(end):
             for row in range(max(i, j), end):
                 columns[unsigned(16 * j + row - i)] = gram[unsigned(start(row) + j)]
-            p, first, second = start(j), load(columns, 16 * j), load(columns, 16 * j + 8)
+            p = start(j)
+            first = load(columns, 16 * j)
+            second = load(columns, 16 * j + 8)
             for k in range(j):
                 first = first - lower[unsigned(p + k)] * load(columns, 16 * k)
                 second = second - lower[unsigned(p + k)] * load(columns, 16 * k + 8)
@@ -231,7 +247,8 @@ def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
     for row in range(d):
         p = start(row)
         for j in range(row):
-            weights[j], total[j] = lower[unsigned(p + j)], 0.0
+            weights[j] = lower[unsigned(p + j)]
+            total[j] = 0.0
         for i in range(0, row, 8):
             add_rows(lower, row, i, weights, total, row)
         for j in range(row):
@@ -239,7 +256,8 @@ def invert_factor(lower: FloatArray, d: int, inverse: FloatArray) -> None:
         lower[p + row] = 1.0 / lower[p + row]
     for row in range(d):
         for k in range(d):
-            weights[k], total[k] = lower[unsigned(start(k) + row)] if k >= row else 0.0, 0.0
+            weights[k] = lower[unsigned(start(k) + row)] if k >= row else 0.0
+            total[k] = 0.0
         for i in range(row & ~7, d, 8):
             add_rows(lower, d, i, weights, total, row + 1)
         for j in range(row + 1):

@@ -43,10 +43,14 @@ class Ridge:
 
     def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
         check_ridge(ridge)
-        self.ridge, self.d, self._wide = ridge, n_features, self.is_wide(n_features)
-        self.moment, self.theta = zeros((n_features, n_models, size)), zeros((n_features, n_models, size))
+        self.ridge = ridge
+        self.d = n_features
+        self._wide = self.is_wide(n_features)
+        self.moment = zeros((n_features, n_models, size))
+        self.theta = zeros((n_features, n_models, size))
         self.log_det = zeros((n_models, size))
-        self.gram, self.inverse = self._identities(ridge), self._identities(1.0 / ridge)
+        self.gram = self._identities(ridge)
+        self.inverse = self._identities(1.0 / ridge)
         copied = self._tables if n_models > 1 and not self._wide else []
         self._taken = [empty((table.shape[0], size)) for table in copied]
 
@@ -62,7 +66,8 @@ class Ridge:
 
     def _identities(self, factor: float) -> FloatArray:
         """A multiple of the identity for each model and lane, (M, n, B)."""
-        (n_models, size), n = self.log_det.shape, self.d * (self.d + 1) // 2
+        n_models, size = self.log_det.shape
+        n = self.d * (self.d + 1) // 2
         matrices = zeros((size, n_models, n)).transpose(1, 2, 0) if self._wide else zeros((n_models, n, size))
         matrices[:, [i * (i + 1) // 2 + i for i in range(self.d)]] = factor
         return matrices
@@ -133,7 +138,8 @@ class Ridge:
     def recompute(self, m: int, lanes: IntArray) -> None:
         """Compute inverse, theta and log_det of model m from its gram and moment, in these lanes: O(d^3)."""
         for some in lanes[:, None] if self._wide else lanes[None]:
-            gram, log_det = np.ascontiguousarray(self.gram[m][:, some]), np.empty(some.size)
+            gram = np.ascontiguousarray(self.gram[m][:, some])
+            log_det = np.empty(some.size)
             lower, inverse = np.empty_like(gram), np.empty_like(gram)
             cholesky(gram, self.d, self.ridge, lower)
             self.theta[:, m, some] = _packed.solve(lower, np.ascontiguousarray(self.moment[:, m, some]))
@@ -169,7 +175,8 @@ class Posterior(Ridge):
         self.lower = self._identities(np.sqrt(ridge))
         self._sample, self._drawn = zeros(self.theta.shape), [0, 0]  # the round and first replication that it is for
         if self._wide:  # lower^-1 moment, and the models that have changed since it was computed
-            self._whitened, self._stale = zeros(self.theta.shape), np.ones((n_models, size), np.bool_)
+            self._whitened = zeros(self.theta.shape)
+            self._stale = np.ones((n_models, size), np.bool_)
         else:
             self._factor = empty(self.gram[0].shape)
 

@@ -101,7 +101,8 @@ class FeatureScales:
     """
 
     def __init__(self, n_features: int, size: int) -> None:
-        self.count, self.n_varying = zeros(size), zeros(size)
+        self.count = zeros(size)
+        self.n_varying = zeros(size)
         self.origin, self.unit, self.mean, self.squares, self.deviations = (zeros((n_features, size)) for _ in range(5))
         self.scale = np.full((n_features, size), _INDICATOR)
         self._grown = np.zeros(size, np.bool_)
@@ -128,7 +129,8 @@ class FeatureScales:
 
     def settle(self, lanes: IntArray) -> FloatArray:
         """Renew the scales of L lanes, and return their penalties ``lambda s^2``, (d, L)."""
-        squares, deviations = self.squares[:, lanes], self.deviations[:, lanes]
+        squares = self.squares[:, lanes]
+        deviations = self.deviations[:, lanes]
         scale = np.divide(squares, deviations, out=np.full_like(squares, _INDICATOR), where=squares > 0.0)
         self.scale[:, lanes] = scale
         length = _total(squares / (scale * scale)) / self.count[lanes]
@@ -148,13 +150,17 @@ class Prior:
     """
 
     def __init__(self, models: Ridge) -> None:
-        self.penalty, self.anchor = zeros(models.theta.shape), zeros(models.theta.shape)
-        self.centre, self.is_set = zeros(models.log_det.shape), np.zeros(models.log_det.shape, np.bool_)
+        self.penalty = zeros(models.theta.shape)
+        self.anchor = zeros(models.theta.shape)
+        self.centre = zeros(models.log_det.shape)
+        self.is_set = np.zeros(models.log_det.shape, np.bool_)
 
     def renew(self, models: Ridge, scales: FeatureScales, lanes: IntArray) -> None:
         """Replace it in these lanes, and solve their regressions again."""
-        centre, ones = self._pooled(models)[lanes], np.ones(lanes.size)
-        penalty, anchor = np.vstack([scales.settle(lanes), 0.0 * ones]), np.vstack([scales.mean[:, lanes], ones])
+        centre = self._pooled(models)[lanes]
+        ones = np.ones(lanes.size)
+        penalty = np.vstack([scales.settle(lanes), 0.0 * ones])
+        anchor = np.vstack([scales.mean[:, lanes], ones])
         rows, columns = np.tril_indices(models.d)
         for m in range(len(models.gram)):
             old = self.anchor[:, m, lanes]
@@ -164,11 +170,13 @@ class Prior:
             models.moment[:, m, lanes] += POOLING * (centre * anchor - self.centre[m, lanes] * old)
             self.penalty[:, m, lanes], self.anchor[:, m, lanes] = penalty, anchor
             models.recompute(m, lanes)
-        self.centre[:, lanes], self.is_set[:, lanes] = centre, True
+        self.centre[:, lanes] = centre
+        self.is_set[:, lanes] = True
 
     def _pooled(self, models: Ridge) -> FloatArray:
         """The centre (B,) under which the rewards so far are most likely, with the rest of the prior as it is."""
-        predicted, variance = empty(self.centre.shape), empty(self.centre.shape)
+        predicted = empty(self.centre.shape)
+        variance = empty(self.centre.shape)
         inner_products(self.anchor, models.theta, predicted)
         models.squares(self.anchor, variance)
         share = np.where(self.is_set, POOLING * variance, 1.0)  # of the centre in the prediction

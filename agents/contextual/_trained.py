@@ -71,13 +71,17 @@ class TrainedNetwork:
         check_within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
         length = context.feature_norm or math.sqrt(context.n_features)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
-        d, size = context.n_features + 1, streams.size
-        self.network, self.unit = first_network(d, length, n_models, units, streams.agent), np.ones(size)
-        self._passes, self._rate = passes, rate
+        d = context.n_features + 1
+        size = streams.size
+        self.network = first_network(d, length, n_models, units, streams.agent)
+        self.unit = np.ones(size)
+        self._passes = passes
+        self._rate = rate
         self.seen: tuple[Any, Any, Any] = (  # features, models and rewards
             np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
         )  # fmt: skip  # not filled, so that memory is taken as it is needed
-        self.count, self.next = zeros(size, np.int64), full(size, _LEAST, np.int64)
+        self.count = zeros(size, np.int64)
+        self.next = full(size, _LEAST, np.int64)
 
     def with_constant(self, x: FloatArray) -> FloatArray:
         """Features (d, n, B) with a constant as the last one."""
@@ -146,9 +150,12 @@ class NeuralPolicy(ScorePolicy):
         check_ridge(ridge)
         super().__init__(problem, streams, tie)
         context, self._n_models = models_of(problem, disjoint)
-        self.trained, self._ridge = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory), ridge
-        d, size = context.n_features + 1, streams.size
-        self._x, self._chosen = zeros((d, 1, size)), zeros((d, size))
+        self.trained = TrainedNetwork(context, self._n_models, streams, units, passes, rate, memory)
+        self._ridge = ridge
+        d = context.n_features + 1
+        size = streams.size
+        self._x = zeros((d, 1, size))
+        self._chosen = zeros((d, size))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))

@@ -23,7 +23,8 @@ def add_observation(
     gram: FloatArray, moment: FloatArray, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray
 ) -> None:
     """Add ``w x x'`` to the gram and ``w r x`` to the moment (d, M, B) of each lane's model: x is (d, B)."""
-    d, own = len(x), np.zeros(len(x))
+    d = len(x)
+    own = np.zeros(len(x))
     for b in range(reward.size):
         if weight[b] != 0.0:
             m = unsigned(model[b] if gram.shape[1] > 1 else 0)
@@ -40,12 +41,17 @@ def sherman_morrison(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """`_packed.sherman_morrison` in each lane's model: theta is (d, M, B), log_det (M, B)."""
     d = len(x)
-    own, u, block = np.zeros(d + 8), np.zeros(d + 8), np.empty(64)
+    own = np.zeros(d + 8)
+    u = np.zeros(d + 8)
+    block = np.empty(64)
     for b in range(reward.size):
         if weight[b] != 0.0:
-            m, variance, residual = unsigned(model[b] if inverse.shape[1] > 1 else 0), 0.0, reward[b]
+            m = unsigned(model[b] if inverse.shape[1] > 1 else 0)
+            variance = 0.0
+            residual = reward[b]
             for i in range(d):
-                own[i], u[i] = x[i, b], 0.0
+                own[i] = x[i, b]
+                u[i] = 0.0
             product(inverse[b, m], d, own, u, block)
             for i in range(d):
                 variance += own[i] * u[i]
@@ -62,7 +68,9 @@ def sherman_morrison(
 def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """Squared widths ``x' inverse x`` of every arm (K, B), at least 0: x is (d, K, B) or (d, 1, B)."""
     d, n_vectors, size = x.shape
-    own, sums, block = np.zeros(d), np.empty(d + 8), np.empty(64)
+    own = np.zeros(d)
+    sums = np.empty(d + 8)
+    block = np.empty(64)
     for b in range(size):
         for a in range(len(out)):
             if a < n_vectors:
@@ -76,7 +84,9 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
 def write_shared_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
     """The same, and faster, where several arms share one model: x is (d, K, B)."""
     d, n_arms, size = x.shape
-    own, totals, block = np.zeros(8 * d), np.empty(8), np.empty(64)
+    own = np.zeros(8 * d)
+    totals = np.empty(8)
+    block = np.empty(64)
     for b in range(size):
         for first in range(0, n_arms, 8):
             for i in range(d):
@@ -91,7 +101,10 @@ def write_shared_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) ->
 def rotate(lower: FloatArray, stale: NDArray[np.bool_], model: IntArray, x: FloatArray, weight: FloatArray) -> None:
     """``lower lower' += w x x'`` in each lane's model, which becomes ``stale`` (M, B) for `draw`."""
     d = len(x)
-    own, cos, sin, block = np.zeros(d + 8), np.empty(d), np.empty(d), np.empty(64)
+    own = np.zeros(d + 8)
+    cos = np.empty(d)
+    sin = np.empty(d)
+    block = np.empty(64)
     for b in range(weight.size):
         if weight[b] != 0.0:
             for i in range(own.size):
@@ -111,7 +124,8 @@ def draw(
     ``whitened = lower^-1 moment``, (d, M, B), is computed only where it is ``stale`` (M, B).
     """
     d, n_models, size = moment.shape
-    y, block = np.empty(d + 8), np.empty(64)
+    y = np.empty(d + 8)
+    block = np.empty(64)
     for b in range(size):
         for m in range(n_models):
             if stale[m, b]:

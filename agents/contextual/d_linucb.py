@@ -82,9 +82,11 @@ class DLinUCB(LinearPolicy):
         check_at_least("alpha", alpha, 0, "it scales the confidence widths")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
-        dimension, n_models = self.models.dimension, len(self.models.gram)
+        dimension = self.models.dimension
+        n_models = len(self.models.gram)
         self.gamma = self.models.gamma = discount_for(problem, dimension, variation, gamma)
-        self.alpha, self.scale = alpha, noise.level
+        self.alpha = alpha
+        self.scale = noise.level
         self._offset = math.sqrt(self.models.ridge * n_models) * parameter_length(problem, parameter_norm)
         self._log_failure = -log(delta)
         self._growth = feature_length(self.context, feature_norm) ** 2 / (dimension * self.models.ridge)

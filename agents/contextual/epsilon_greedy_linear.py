@@ -56,7 +56,9 @@ class EpsilonGreedyLinear(OraclePolicy):
         check_within("epsilon", epsilon, "[0, 1]")
         check_positive("c", c)
         super().__init__(problem, streams, **shared)
-        self._fixed, self._decay, self._c = epsilon, decay, c
+        self._fixed = epsilon
+        self._decay = decay
+        self._c = c
         self._stream = streams.agent
 
     @property

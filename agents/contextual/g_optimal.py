@@ -59,7 +59,8 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
         if steps % 50 == 0:  # afresh, so that rounding errors do not pile up
             inverse = np.linalg.inv(x.T @ (w[:, None] * x))
             norms = np.einsum("ki,ki->k", x @ inverse, x)
-        far, near = int(norms.argmax()), int(np.where(w > 0.0, norms, np.inf).argmin())
+        far = int(norms.argmax())
+        near = int(np.where(w > 0.0, norms, np.inf).argmin())
         if norms[far] <= (1.0 + slack) * rank:
             break
         a = far if norms[far] - rank >= rank - norms[near] else near
@@ -100,7 +101,8 @@ class GOptimal(QueryAndCommit):
             raise ValueError(f"accuracy must be positive and lie in [1e-75, 1e75], got {accuracy:g}")
         check_within("delta", delta, "(0, 1)")
         check_at_least("slack", slack, 1e-6, "the ascent takes about 1 / slack steps")
-        features, sd = fixed_features(problem), largest_noise(problem)
+        features = fixed_features(problem)
+        sd = largest_noise(problem)
         n_arms, d = features.shape
         w = _known_design(features.tobytes(), n_arms, slack)
         arms = np.flatnonzero(w)

@@ -74,7 +74,8 @@ class LinTS(LinearPolicy):
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, noise, ridge=ridge, **shared)
-        self.inflate, self.delta = inflate, delta
+        self.inflate = inflate
+        self.delta = delta
         self._stream = streams.agent
 
     @property

@@ -63,7 +63,8 @@ def tally(
             if count[b] == 1.0:
                 first[b] = reward[b]
             out[b] = reward[b] - first[b]
-            low[b], high[b] = min(low[b], out[b]), max(high[b], out[b])
+            low[b] = min(low[b], out[b])
+            high[b] = max(high[b], out[b])
             squares[b] += out[b] * out[b]
             pulls[action[b] if len(pulls) > 1 else 0, b] += 1.0
 
@@ -126,16 +127,25 @@ class SelfTuning(BulkPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, disjoint: bool | None = None) -> None:
         super().__init__(problem, streams)
         context, n_models = models_of(problem, disjoint)
-        self.n_arms, size, d = problem.n_arms, streams.size, context.n_features
+        self.n_arms = problem.n_arms
+        size = streams.size
+        d = context.n_features
         self.models = self.regression(n_models, d + 1, size, FLAT)
-        self.scales, self.prior = FeatureScales(d, size), Prior(self.models)
+        self.scales = FeatureScales(d, size)
+        self.prior = Prior(self.models)
         self.pulls = zeros((n_models, size))
         self.first, self.low, self.high, self.squares, self.span, self.radius = (zeros(size) for _ in range(6))
-        self._stream, self._x = streams.agent, empty((d, 1, size))
+        self._stream = streams.agent
+        self._x = empty((d, 1, size))
         self._u = np.ones((d + 1, self.n_arms if context.per_arm else 1, size))
-        self._chosen, self._ones, self._reward = np.ones((d + 1, size)), np.ones(size), empty(size)
-        self._scores, self._squares = empty((self.n_arms, size)), empty((self.n_arms, size))
-        self._explained, self._drawn, self._q = empty((n_models, size)), empty((d + 1, 1, size)), zeros((1, size))
+        self._chosen = np.ones((d + 1, size))
+        self._ones = np.ones(size)
+        self._reward = empty(size)
+        self._scores = empty((self.n_arms, size))
+        self._squares = empty((self.n_arms, size))
+        self._explained = empty((n_models, size))
+        self._drawn = empty((d + 1, 1, size))
+        self._q = zeros((1, size))
 
     @abstractmethod
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
@@ -161,7 +171,8 @@ class SelfTuning(BulkPolicy):
 
     def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         take(self._x, action, self._chosen)
-        outdated, count = self.scales.observe(self._chosen, weight), self.scales.count
+        outdated = self.scales.observe(self._chosen, weight)
+        count = self.scales.count
         tally(action, reward, weight, count, self.pulls, self.first, self.low, self.high, self.squares, self._reward)
         self.models.learn(t, action, self._chosen, self._reward, weight)
         outdated |= np.frexp(count)[0] == 0.5  # a power of 2
@@ -177,7 +188,8 @@ class SelfTuning(BulkPolicy):
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
         """The rounds are cut after each one in which `update` would renew the prior."""
-        u, done = np.hstack([x, np.ones((len(x), 1))]), 0
+        u = np.hstack([x, np.ones((len(x), 1))])
+        done = 0
         if self.scales.count[0] == 0.0:
             self.first[0] = reward[0]
         reward = reward - self.first[0]
@@ -187,8 +199,10 @@ class SelfTuning(BulkPolicy):
         while done < len(x):
             due = (doubled | (high - low > 2.0 * self.span[0]) | ~self.prior.is_set[-1, 0])[done:]
             n, grown = self.scales.observe_rows(u[done : done + due.argmax() + 1] if due.any() else u[done:])
-            rows, done = slice(done, done + n), done + n
-            self.low[0], self.high[0] = low[done - 1], high[done - 1]
+            rows = slice(done, done + n)
+            done = done + n
+            self.low[0] = low[done - 1]
+            self.high[0] = high[done - 1]
             self.squares[0] = np.add.accumulate(np.append(self.squares[0], reward[rows] * reward[rows]))[-1]
             self.pulls[:, 0] += np.bincount(action[rows], minlength=self.n_arms) if len(self.pulls) > 1 else n
             for m in self._add_all(u[rows], action[rows], reward[rows]):

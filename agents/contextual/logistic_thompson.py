@@ -44,7 +44,8 @@ def find_modes(prediction: FloatArray, square: FloatArray, reward: FloatArray) -
     sides increases in s: Newton's method, with bisection where it would leave what is left of the interval.
     """
     low, high = np.empty(reward.size), np.empty(reward.size)
-    response, weight = np.empty(reward.size), np.empty(reward.size)
+    response = np.empty(reward.size)
+    weight = np.empty(reward.size)
     for b in range(reward.size):
         low[b] = reward[b] - 1.0
         high[b] = reward[b]
@@ -104,7 +105,8 @@ class LogisticThompson(LinearPolicy):
 
     def _working_response(self, action: IntArray, reward: FloatArray) -> tuple[FloatArray, FloatArray]:
         """The working response of each reward, and its weight ``p (1 - p)``: both (B,)."""
-        x, n_models = self._chosen.reshape(-1, 1, action.size), len(self.models.gram)
+        x = self._chosen.reshape(-1, 1, action.size)
+        n_models = len(self.models.gram)
         inner_products(x, self.models.theta, self._predictions[:n_models])
         self.models.squares(x, self._squares[:n_models])
         played = action if n_models > 1 else np.zeros_like(action), np.arange(action.size)

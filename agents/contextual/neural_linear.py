@@ -62,6 +62,7 @@ class NeuralLinear(NeuralPolicy):
         models = self.linear.models
         for lesson in self.trained.see(*self._observation(action), reward, seen):
             new = lesson.regression(self._n_models, self._ridge)
-            models.gram[..., lesson.lanes], models.moment[..., lesson.lanes] = new.gram, new.moment
+            models.gram[..., lesson.lanes] = new.gram
+            models.moment[..., lesson.lanes] = new.moment
             for m in range(self._n_models):
                 models.factorise(m, lesson.lanes)

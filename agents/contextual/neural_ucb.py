@@ -51,13 +51,15 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
     ``variance`` has that of each weight: ``ridge / h`` times the diagonal of ``Z^-1``.
     """
     size = x.shape[2]
-    mean, square = np.zeros((n_arms, size)), np.zeros((n_arms, size))
+    mean = np.zeros((n_arms, size))
+    square = np.zeros((n_arms, size))
     unit, spread = np.empty(size), np.empty(size)
     for c in range(x.shape[1]):
         first, end = (c, c + 1) if x.shape[1] > 1 else (0, n_arms)
         for j in range(network.inner.shape[0]):
             for b in range(unit.size):
-                unit[b], spread[b] = 0.0, 0.0
+                unit[b] = 0.0
+                spread[b] = 0.0
             for i in range(x.shape[0]):
                 for b in range(unit.size):
                     unit[b] += network.inner[j, i, b] * x[i, c, b]
@@ -65,7 +67,8 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
             for a in range(first, end):
                 m = a if network.outer.shape[1] > 1 else 0
                 for b in range(unit.size):
-                    positive, weight = unit[b] > 0.0, network.outer[j, m, b]
+                    positive = unit[b] > 0.0
+                    weight = network.outer[j, m, b]
                     mean[a, b] += unit[b] * weight if positive else 0.0
                     more = unit[b] * unit[b] * variance.outer[j, m, b] + weight * weight * spread[b]
                     square[a, b] += more if positive else 0.0
@@ -83,7 +86,8 @@ def narrow(network: Network, variance: Network, x: FloatArray, model: IntArray, 
             for b in range(unit.size):
                 unit[b] += network.inner[j, i, b] * x[i, b]
         for b in range(unit.size):
-            outer, v = network.outer[j, model[b], b], variance.outer[j, model[b], b]
+            outer = network.outer[j, model[b], b]
+            v = variance.outer[j, model[b], b]
             positive = unit[b] > 0.0
             variance.outer[j, model[b], b] = v / (1.0 + v * weight[b] * unit[b] * unit[b]) if positive else v
             unit[b] = weight[b] * outer * outer if positive else 0.0

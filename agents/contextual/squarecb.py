@@ -119,8 +119,10 @@ class SquareCB(OraclePolicy):
 
     def _theory(self, problem: Problem, regret: float | None, delta: float, scale: float | None) -> float:
         square = float(noise_scale(problem, scale).max()) ** 2
-        horizon, ridge = known_horizon(problem, "to choose gamma", "pass gamma="), self.models.ridge
-        n_models, d = len(self.models.gram), self.context.n_features
+        horizon = known_horizon(problem, "to choose gamma", "pass gamma=")
+        ridge = self.models.ridge
+        n_models = len(self.models.gram)
+        d = self.context.n_features
         if regret is None:
             length = self.context.feature_norm or math.sqrt(d)
             regret = square * d * n_models * log(1.0 + horizon * length**2 / (ridge * d * n_models))

@@ -41,7 +41,8 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
     beaten = np.empty((2, n))  # how many others each option may beat, and beats in the sample
     for b in range(champion.size):
         for i in range(n):
-            beaten[0, i], beaten[1, i] = 0.0, tie[i, b]
+            beaten[0, i] = 0.0
+            beaten[1, i] = tie[i, b]
         pair, most = 0, 0.0
         for i in range(n):
             for j in range(i + 1, n):
@@ -66,10 +67,12 @@ def choose_challenger(
     n = wins.shape[0]
     for b in range(action.size):
         first = champion[b]
-        challenger, chance = first, 0.5
+        challenger = first
+        chance = 0.5
         for i in range(n):
             if i != first and upper(wins[first, i, b], wins[i, first, b], budget) >= 0.5 and sample[i, b] > chance:
-                challenger, chance = i, sample[i, b]
+                challenger = i
+                chance = sample[i, b]
         action[b] = first * n + challenger
 
 
@@ -84,16 +87,20 @@ class DoubleThompson(Duellist):
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 0.51) -> None:
         check_positive("alpha", alpha, "the proofs need more than 0.5")
         super().__init__(problem, streams)
-        self.alpha, self._stream, self._second_stream = alpha, streams.agent, streams.ties
+        self.alpha = alpha
+        self._stream = streams.agent
+        self._second_stream = streams.ties
         self._pairs = np.triu_indices(self.n_options, 1)
         self._lane = np.arange(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        wins, budget = self.wins, self.alpha * log(t)
+        wins = self.wins
+        budget = self.alpha * log(t)
         i, j = self._pairs
         sample = self._stream.betas(t, 1.0 + wins[i, j], 1.0 + wins[j, i])
         champion = choose_champion(wins, budget, sample, self._stream.uniforms(t, self.n_options))
-        won, lost = wins[:, champion, self._lane], wins[champion, :, self._lane].T
+        won = wins[:, champion, self._lane]
+        lost = wins[champion, :, self._lane].T
         sample = self._second_stream.betas(t, 1.0 + won, 1.0 + lost)
         choose_challenger(wins, budget, sample, champion, self._action)
         return self._action

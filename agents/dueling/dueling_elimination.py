@@ -58,7 +58,8 @@ def choose_pair(
     """
     n = wins.shape[0]
     for b in range(action.size):
-        leader, least = -1, np.inf
+        leader = -1
+        least = np.inf
         for i in range(n):
             worst = 0.0
             for j in range(n):
@@ -72,7 +73,8 @@ def choose_pair(
                 duels = max(asked[i, j, b], wins[i, j, b] + wins[j, i, b])
                 wanted = i == leader if only_leader else i < j
                 if wanted and i != j and active[i, b] * active[j, b] > 0.0 and duels < fewest:
-                    action[b], fewest = i * n + j, duels
+                    action[b] = i * n + j
+                    fewest = duels
 
 
 @kernel
@@ -86,7 +88,9 @@ def bet(
     """
     n = wins.shape[0]
     for k in range(action.size):
-        i, j, b = action[k] // n, action[k] % n, lane_of(k, lanes)
+        i = action[k] // n
+        j = action[k] % n
+        b = lane_of(k, lanes)
         if i == j:
             continue
         stake = (wins[i, j, b] + 1.0) / (wins[i, j, b] + wins[j, i, b] + 2.0)
@@ -94,7 +98,8 @@ def bet(
         money[j, i, b] = money[i, j, b]
         count_duel(wins, i, j, b, reward[k])
         loser = i if wins[i, j, b] < wins[j, i, b] else j
-        won, lost = min(wins[i, j, b], wins[j, i, b]), max(wins[i, j, b], wins[j, i, b])
+        won = min(wins[i, j, b], wins[j, i, b])
+        lost = max(wins[i, j, b], wins[j, i, b])
         both = active[i, b] * active[j, b] > 0.0  # so one option is always left, whatever people say
         if both and money[i, j, b] >= enough - LOG_2 and won < lost:
             other_side = exp(-against(won, lost + 1.0))
@@ -130,9 +135,11 @@ class DuelingElimination(Duellist):
     ) -> None:
         check_delta(delta)
         super().__init__(problem, streams)
-        self.asked, self.money = np.zeros_like(self.wins), np.zeros_like(self.wins)
+        self.asked = np.zeros_like(self.wins)
+        self.money = np.zeros_like(self.wins)
         self.active = np.ones((self.n_options, streams.size))
-        self._only_leader, self._enough = compare == "leader", log(max(self.n_options - 1, 1) / delta)
+        self._only_leader = compare == "leader"
+        self._enough = log(max(self.n_options - 1, 1) / delta)
         self.recommended = np.full(streams.size, -1 if self.n_options > 1 else 0)
 
     def answer(self) -> IntArray:

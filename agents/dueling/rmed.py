@@ -37,7 +37,9 @@ def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, act
     """Write the pair (B,) of the next option whose turn it is, and its opponent; `RMED1` explains the arrays."""
     n = wins.shape[0]
     for b in range(action.size):
-        unseen, first, best = -1, -1, 0
+        unseen = -1
+        first = -1
+        best = 0
         for i in range(n):
             first = i if first < 0 and waiting[i, b] > 0.0 else first
             best = i if evidence[i, b] < evidence[best, b] else best
@@ -46,7 +48,9 @@ def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, act
         if unseen >= 0:
             action[b] = unseen
             continue
-        rival, least, beaten = best, 2.0, False
+        rival = best
+        least = 2.0
+        beaten = False
         for j in range(n):
             if j != first:
                 share = wins[first, j, b] / (wins[first, j, b] + wins[j, first, b])
@@ -68,14 +72,17 @@ def take_turns(
     """
     n = wins.shape[0]
     for k in range(action.size):
-        first, second, b = action[k] // n, action[k] % n, lane_of(k, lanes)
+        first = action[k] // n
+        second = action[k] % n
+        b = lane_of(k, lanes)
         count_duel(wins, first, second, b, reward[k])
         for i in (first, second):
             evidence[i, b] = 0.0
             for j in range(n):
                 evidence[i, b] += against(wins[i, j, b], wins[j, i, b])
         waiting[first, b] = 0.0
-        least, left = np.inf, 0.0
+        least = np.inf
+        left = 0.0
         for i in range(n):
             least = min(least, evidence[i, b])
         for i in range(n):
@@ -84,7 +91,8 @@ def take_turns(
             left += waiting[i, b]
         if left == 0.0:
             for i in range(n):
-                waiting[i, b], coming[i, b] = coming[i, b], 0.0
+                waiting[i, b] = coming[i, b]
+                coming[i, b] = 0.0
 
 
 @register_agent("rmed1", source="Komiyama et al. (2015), Alg. 1 and 2")
@@ -104,7 +112,9 @@ class RMED1(Duellist):
         check_at_least("c", c, 0, "0.3 is usual")
         super().__init__(problem, streams)
         shape = (self.n_options, streams.size)
-        self.evidence, self.waiting, self.coming = np.zeros(shape), np.ones(shape), np.zeros(shape)
+        self.evidence = np.zeros(shape)
+        self.waiting = np.ones(shape)
+        self.coming = np.zeros(shape)
         self._allowance = c * self.n_options**1.01
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -43,7 +43,9 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
     """
     n = wins.shape[0]
     for b in range(action.size):
-        candidates, champion, anyone = 0, -1, 0
+        candidates = 0
+        champion = -1
+        anyone = 0
         is_favourite = False
         for i in range(n):
             anyone = i if tie[i, b] > tie[anyone, b] else anyone
@@ -60,7 +62,8 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
         elif candidates == 1 or tie[2 * n, b] < 0.5:
             champion = favourite[b]
         champion = champion if candidates > 0 else anyone
-        challenger, largest = champion, 0.5
+        challenger = champion
+        largest = 0.5
         for j in range(n):
             if j != champion:
                 bound = upper(wins[j, champion, b], wins[champion, j, b], budget)
@@ -84,7 +87,8 @@ class RUCB(Duellist):
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 0.51) -> None:
         check_positive("alpha", alpha, "the proofs need more than 0.5")
         super().__init__(problem, streams)
-        self.alpha, self._stream = alpha, streams.agent
+        self.alpha = alpha
+        self._stream = streams.agent
         self.favourite = np.full(streams.size, -1)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -32,7 +32,9 @@ def count_all(
     """Count what each option has won and lost, against whomever; both have the shape (N, B)."""
     n = won.shape[0]
     for k in range(action.size):
-        i, j, b = action[k] // n, action[k] % n, lane_of(k, lanes)
+        i = action[k] // n
+        j = action[k] % n
+        b = lane_of(k, lanes)
         won[i, b] += rate * reward[k]
         lost[i, b] += rate * (1.0 - reward[k])
         won[j, b] += rate * (1.0 - reward[k])
@@ -55,7 +57,8 @@ class SelfSparring(Duellist):
         check_positive("rate", rate, "1 is usual")
         super().__init__(problem, streams)
         self.won, self.lost = np.zeros((2, self.n_options, streams.size))
-        self.rate, self._stream = rate, streams.agent
+        self.rate = rate
+        self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:
         both = np.tile(1.0 + self.won, (2, 1)), np.tile(1.0 + self.lost, (2, 1))

@@ -50,7 +50,8 @@ def count_round(
         reward_sum[s, a, b] += reward[b]
         if not first:
             moves[unsigned(before[0, b]), unsigned(before[1, b]), s, b] += 1.0
-        before[0, b], before[1, b] = state[b], action[b]
+        before[0, b] = state[b]
+        before[1, b] = action[b]
 
 
 @kernel
@@ -67,7 +68,9 @@ def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, 
     n_arms = rewards.shape[1]
     values = np.zeros((2, n_states, size))  # of the states in this round and in the next, in turn
     for left in range(1, episode + 1):
-        h, now, later = unsigned(episode - left), unsigned(left % 2), unsigned((left + 1) % 2)
+        h = unsigned(episode - left)
+        now = unsigned(left % 2)
+        later = unsigned((left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
                 values[now, s, b] = -1.0
@@ -98,12 +101,15 @@ class Planner:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_states, episode = states_of(problem)
         low, high = reward_interval(problem)
-        self._low, self._width = min(low, 0.0), max(high, 1.0) - min(low, 0.0)
-        shape, size = (n_states, problem.n_arms), streams.size
+        self._low = min(low, 0.0)
+        self._width = max(high, 1.0) - min(low, 0.0)
+        shape = (n_states, problem.n_arms)
+        size = streams.size
         self.visits, self.reward_sum = np.zeros((2, *shape, size))
         self.moves = np.zeros((*shape, n_states, size))
         self.policy = np.zeros((episode, n_states, size), dtype=np.int64)
-        self._state, self._before = np.zeros(size, dtype=np.int64), np.zeros((2, size), dtype=np.int64)
+        self._state = np.zeros(size, dtype=np.int64)
+        self._before = np.zeros((2, size), dtype=np.int64)
         self._lane = np.arange(size)
 
     def plan(self, t: int) -> None:

@@ -63,17 +63,28 @@ class PreferencePSRL:
         if problem.episode is None or problem.n_options is None:
             raise UnsupportedProblem("needs preferences between episodes: use the environment preferred_episodes")
         pairs, rounds = states_of(problem)
-        self.epsilon, self.first, self.share, self._stream = epsilon, first, share, streams.agent
-        self._n_states, self._n_arms, self._ends = round(pairs**0.5), problem.n_options, rounds - 1
-        size, d = streams.size, self._n_states * self._n_arms
+        self.epsilon = epsilon
+        self.first = first
+        self.share = share
+        self._stream = streams.agent
+        self._n_states = round(pairs**0.5)
+        self._n_arms = problem.n_options
+        self._ends = rounds - 1
+        size = streams.size
+        d = self._n_states * self._n_arms
         self.moves = np.zeros((self._n_states, self._n_arms, self._n_states, size))
-        self.theta, self.precision = np.zeros((d, size)), np.repeat(np.eye(d)[None], size, axis=0)
+        self.theta = np.zeros((d, size))
+        self.precision = np.repeat(np.eye(d)[None], size, axis=0)
         self.visits = np.zeros((2, d, size))  # of the episodes under way
         self._policy = np.zeros((2, self._ends, self._n_states, size), dtype=np.int64)
-        self._pair, self._lane = np.zeros(size, dtype=np.int64), np.arange(size)
-        self._states, self._before = np.zeros((2, size), dtype=np.int64), np.zeros((2, 2, size), dtype=np.int64)
+        self._pair = np.zeros(size, dtype=np.int64)
+        self._lane = np.arange(size)
+        self._states = np.zeros((2, size), dtype=np.int64)
+        self._before = np.zeros((2, 2, size), dtype=np.int64)
         self._n_votes = 0
-        self._x, self._y, self._asked = np.zeros((64, d, size)), np.zeros((64, size)), np.zeros((64, size))
+        self._x = np.zeros((64, d, size))
+        self._y = np.zeros((64, size))
+        self._asked = np.zeros((64, size))
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Follow both plans; in the last round, ask or not."""
@@ -109,13 +120,17 @@ class PreferencePSRL:
         elif (asked := seen & (action > 0)).any():
             if self._n_votes == len(self._y):
                 self._x, self._y, self._asked = (np.concatenate([a, a]) for a in (self._x, self._y, self._asked))
-            n, self._n_votes = self._n_votes, self._n_votes + 1
-            self._x[n], self._y[n], self._asked[n] = self.visits[0] - self.visits[1], feedback.reward, asked
+            n = self._n_votes
+            self._n_votes = self._n_votes + 1
+            self._x[n] = self.visits[0] - self.visits[1]
+            self._y[n] = feedback.reward
+            self._asked[n] = asked
             self._fit(asked)
 
     def _plan(self, t: int, i: int) -> None:
         """Draw a process for one of the episodes, and solve it."""
-        size, key = len(self._lane), 5 * t + 2 * i
+        size = len(self._lane)
+        key = 5 * t + 2 * i
         root = np.linalg.cholesky(np.linalg.inv(self.precision)).transpose(1, 2, 0)
         drawn = self.theta + (root * self._stream.normals(key, len(self.theta))).sum(axis=1)
         rewards = drawn.reshape(self._n_states, self._n_arms, size)

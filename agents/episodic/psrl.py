@@ -37,13 +37,15 @@ class PSRL(Planner):
     def __init__(self, problem: Problem, streams: Streams, *, prior: float = 1.0) -> None:
         check_at_least("prior", prior, 0.01)
         super().__init__(problem, streams)
-        self.prior, self._stream = prior, streams.agent
+        self.prior = prior
+        self._stream = streams.agent
         self._bonus = np.zeros_like(self.visits)
 
     def plan(self, t: int) -> None:
         """Draw a process, and solve it."""
         size = len(self._lane)
-        won, lost = 1.0 + self.reward_sum, 1.0 + self.visits - self.reward_sum
+        won = 1.0 + self.reward_sum
+        lost = 1.0 + self.visits - self.reward_sum
         rewards = self._stream.betas(2 * t, won.reshape(-1, size), lost.reshape(-1, size)).reshape(won.shape)
         shares = self._stream.gammas(2 * t + 1, (self.prior + self.moves).reshape(-1, size)).reshape(self.moves.shape)
         plan_ahead(rewards, shares / shares.sum(axis=2, keepdims=True), self._bonus, self.policy)

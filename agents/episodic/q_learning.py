@@ -71,11 +71,15 @@ class QLearning(ScorePolicy):
         check_within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
         super().__init__(problem, streams)
         size = streams.size
-        self.c, self.epsilon, self._stream = c, epsilon, streams.agent
+        self.c = c
+        self.epsilon = epsilon
+        self._stream = streams.agent
         self.plays = np.zeros((episode, n_states, problem.n_arms, size))
         self.values = np.full_like(self.plays, episode if c > 0.0 else 0.0)
-        self._lane, self._state = np.arange(size), np.zeros(size, dtype=np.int64)
-        self._before, self._reward = np.zeros((2, size), dtype=np.int64), np.zeros(size)
+        self._lane = np.arange(size)
+        self._state = np.zeros(size, dtype=np.int64)
+        self._before = np.zeros((2, size), dtype=np.int64)
+        self._reward = np.zeros(size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         find_state(context, self._state)
@@ -89,11 +93,14 @@ class QLearning(ScorePolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Learn from the last round, whose next state is known now, and from this one where the episode ends."""
         episode = len(self.values)
-        h, weight = (t - 1) % episode, self.c * np.sqrt(episode**3 * log(t))
+        h = (t - 1) % episode
+        weight = self.c * np.sqrt(episode**3 * log(t))
         if h > 0:
             following = np.minimum(self.values[h, self._state, :, self._lane].max(axis=1), episode)
             state, played = self._before
             learn(self.values, self.plays, h - 1, state, played, self._reward, following, weight)
         if h == episode - 1:
             learn(self.values, self.plays, h, self._state, action, feedback.reward, np.zeros(action.size), weight)
-        self._before[0], self._before[1], self._reward[:] = self._state, action, feedback.reward
+        self._before[0] = self._state
+        self._before[1] = action
+        self._reward[:] = feedback.reward

@@ -53,10 +53,13 @@ def lower_values(
     episode, n_states, n_arms, size = values.shape
     best = np.empty((2, n_states, size))  # value of each state in this round and in the next, in turn
     for left in range(1, episode + 1):
-        h, now, later = unsigned(episode - left), unsigned(left % 2), unsigned((left + 1) % 2)
+        h = unsigned(episode - left)
+        now = unsigned(left % 2)
+        later = unsigned((left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
-                best[now, s, b], policy[h, s, b] = -1.0, 0
+                best[now, s, b] = -1.0
+                policy[h, s, b] = 0
                 for a in range(n_arms):
                     seen, following = 0.0, 0.0
                     if left > 1:
@@ -67,7 +70,8 @@ def lower_values(
                     value = rewards[s, a, b] + bonus[s, a, b] + following
                     values[h, s, a, b] = value if value < values[h, s, a, b] else values[h, s, a, b]
                     if values[h, s, a, b] > best[now, s, b]:
-                        best[now, s, b], policy[h, s, b] = values[h, s, a, b], a
+                        best[now, s, b] = values[h, s, a, b]
+                        policy[h, s, b] = a
 
 
 @register_agent("ucbvi", source="Azar, Osband and Munos (2017), Alg. 1 to 3", version=2)
@@ -91,7 +95,9 @@ class UCBVI(Planner):
         check_at_least("c", c, 0)
         check_within("delta", delta, "(0, 1)", "it is the probability that a value is too low")
         super().__init__(problem, streams)
-        self.c, self.delta, self._horizon = c, delta, problem.horizon
+        self.c = c
+        self.delta = delta
+        self._horizon = problem.horizon
         self.values = np.full((len(self.policy), *self.visits.shape), float(len(self.policy)))
 
     def plan(self, t: int) -> None:

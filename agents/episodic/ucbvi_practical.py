@@ -46,7 +46,8 @@ class PracticalUCBVI(Planner):
 
     def plan(self, t: int) -> None:
         """Solve the mean process with bonuses."""
-        n, followed = np.maximum(self.visits, 1.0), self.moves.sum(axis=2)
+        n = np.maximum(self.visits, 1.0)
+        followed = self.moves.sum(axis=2)
         rewards = np.where(self.visits > 0.0, self.reward_sum / n, 1.0)
         bonus = self.c * math.sqrt(log(t)) / np.sqrt(n)
         transitions = self.moves / np.maximum(followed, 1.0)[:, :, None]

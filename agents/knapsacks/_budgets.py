@@ -44,7 +44,8 @@ class BudgetPolicy:
             raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")
         self._horizon = known_horizon(problem, "to pace its budget", "set a horizon")
         self._budgets = problem.budgets[:, None]
-        self._stream, self._lane = streams.agent, np.arange(streams.size)
+        self._stream = streams.agent
+        self._lane = np.arange(streams.size)
         self.pulls, self.paid = np.zeros((2, problem.n_arms, streams.size))
         self.cost = np.zeros((len(problem.budgets), *self.pulls.shape))
 
@@ -63,7 +64,9 @@ class BudgetPolicy:
     def _optimistic(self, t: int, c: float) -> tuple[FloatArray, FloatArray]:
         """The most that arms can be expected to pay, (K - 1, B), and the least that they spend, (D, K - 1, B)."""
         n = np.maximum(self.pulls[:-1], 1.0)
-        paid, cost, factor = self.paid[:-1] / n, self.cost[:, :-1] / n, c * log(t + 1)
+        paid = self.paid[:-1] / n
+        cost = self.cost[:, :-1] / n
+        factor = c * log(t + 1)
         most = np.minimum(paid + np.sqrt(factor * paid / n) + factor / n, 1.0)
         least = np.maximum(cost - np.sqrt(factor * cost / n) - factor / n, 0.0)
         return most, least

@@ -49,7 +49,9 @@ def most_played(slots: Slots, ending: BoolArray, offer: IntArray) -> None:
 @kernel
 def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
     """Swap the dynamic arm played most in the phase into slot ``first``; slots from there on are dynamic."""
-    pulls, before, arms = slots.pulls, slots.before, slots.arms
+    pulls = slots.pulls
+    before = slots.before
+    arms = slots.arms
     for i in range(ending.shape[0]):
         for b in range(ending.shape[1]):
             if not ending[i, b]:
@@ -99,7 +101,8 @@ class Gossip(Phased):
         super().__init__(problem, streams, **shared)
         self._before = np.zeros_like(self.pulls)
         stored = (len(self.arms), problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
-        self._stored_pulls, self._stored_sum = np.zeros(stored), np.zeros(stored)
+        self._stored_pulls = np.zeros(stored)
+        self._stored_sum = np.zeros(stored)
         self.offers = self.arms[:, 0].copy()
         self._everyone = np.ones(self.offers.shape, dtype=np.bool_)
 

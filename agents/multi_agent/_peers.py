@@ -16,7 +16,8 @@ __all__ = ["contacts_of", "peer_groups"]
 def peer_groups(design: Design, r: int) -> tuple[IntArray, list[str]]:
     """The members of each learner's group, (N, r) or fewer columns, and a warning if a bandit has fewer learners."""
     check_at_least("r", r, 1, "it is the size of a peer group")
-    most, fewest = int(design.group_size.max()), int(design.group_size.min())
+    most = int(design.group_size.max())
+    fewest = int(design.group_size.min())
     remarks = []
     if r > most:
         remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")

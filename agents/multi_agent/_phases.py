@@ -81,7 +81,8 @@ class Phased(ActiveArms, ABC):
         dynamic = self._dynamic_slots(problem.n_arms - size)
         arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, size, gamma, dynamic)
         super().__init__(problem, streams, arms, alpha=alpha)
-        self.beta, self.network = beta, required(problem.network, "network")
+        self.beta = beta
+        self.network = required(problem.network, "network")
         self._bandit = problem.bandit  # None for agents that do not know who shares theirs
         self.remarks: list[str] = []
         if sticky == "random":

@@ -59,14 +59,20 @@ def choose_slots(reward_sum: FloatArray, width: FloatArray, scale: float, alpha:
 
     Four slots at a time: the rows ``best`` and ``at`` (B,) are read and written a quarter as often.
     """
-    n_slots, best, at = width.shape[1], np.empty(slot.shape[1]), np.empty(slot.shape[1])
-    by_four, factor = n_slots - n_slots % 4, bonus_factor(scale, alpha, t)
+    n_slots = width.shape[1]
+    best = np.empty(slot.shape[1])
+    at = np.empty(slot.shape[1])
+    by_four = n_slots - n_slots % 4
+    factor = bonus_factor(scale, alpha, t)
     for i in range(width.shape[0]):
         for b in range(best.size):
             best[b] = -HUGE
             at[b] = 0.0
         for k in range(0, by_four, 4):
-            k0, k1, k2, k3 = float(k), float(k + 1), float(k + 2), float(k + 3)
+            k0 = float(k)
+            k1 = float(k + 1)
+            k2 = float(k + 2)
+            k3 = float(k + 3)
             for b in range(best.size):
                 leader, choice = best[b], at[b]
                 index = index_of(reward_sum[i, k, b], width[i, k, b], factor)
@@ -153,12 +159,14 @@ class ActiveArms(Family):
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, *, alpha: float) -> None:
         check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         n_learners = required(problem.n_learners, "n_learners")
-        self.alpha, self.scale = alpha, reward_width(problem)
+        self.alpha = alpha
+        self.scale = reward_width(problem)
         self.n_arms = problem.n_arms
         per_lane = arms if arms.ndim == 3 else arms[:, :, None]
         shape = (n_learners, arms.shape[1], streams.size)
         self.arms = np.array(np.broadcast_to(per_lane, shape))
-        self.pulls, self.reward_sum = zeros(shape), zeros(shape)
+        self.pulls = zeros(shape)
+        self.reward_sum = zeros(shape)
         self.width = full(shape, HUGE)
         self._learner = np.arange(shape[0])
         self._slot = empty((shape[0], shape[2]), np.int64)

@@ -53,7 +53,8 @@ def active_lists(
         The lists, shape (N, S + dynamic), or (N, S + dynamic, B) where they differ by replication, and S. Where they
         would have more than K arms: all arms in order, all of them sticky.
     """
-    wanted, n_learners = sticky_size_of(design, n_arms, sticky, size, gamma), design.rank.size
+    wanted = sticky_size_of(design, n_arms, sticky, size, gamma)
+    n_learners = design.rank.size
     if wanted + dynamic > n_arms:
         return np.broadcast_to(np.arange(n_arms, dtype=np.int64), (n_learners, n_arms)), n_arms
     rank = np.arange(n_learners) if sticky == "global" else design.rank

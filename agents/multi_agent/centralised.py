@@ -43,7 +43,8 @@ class Centralised:
     uses_horizon = True  # only for a learner that declares it, too
 
     def __init__(self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed") -> None:
-        bandit, self._play = required(problem.bandit, "bandit"), required(problem.play_in_turn, "play_in_turn")
+        bandit = required(problem.bandit, "bandit")
+        self._play = required(problem.play_in_turn, "play_in_turn")
         members = [np.flatnonzero(bandit == m) for m in np.unique(bandit)]
         self._teams = []  # bandits with equally many learners count rounds alike, so their copies are one batch
         for n in sorted({len(group) for group in members}):

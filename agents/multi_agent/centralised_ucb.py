@@ -47,13 +47,16 @@ class CentralisedUCB:
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0, stagger: bool = False) -> None:
         check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
-        self.alpha, self.scale, self.stagger = alpha, reward_width(problem), stagger
+        self.alpha = alpha
+        self.scale = reward_width(problem)
+        self.stagger = stagger
         self._bandit = required(problem.bandit, "bandit")
         self._play = required(problem.play_in_turn, "play_in_turn") if stagger else None
         rank = required(problem.design, "design").rank
         self._turns = [np.flatnonzero(rank == q) for q in range(int(rank.max()) + 1)]
         shape = (int(self._bandit.max()) + 1, problem.n_arms, streams.size)
-        self.pulls, self.reward_sum = np.zeros(shape), np.zeros(shape)
+        self.pulls = np.zeros(shape)
+        self.reward_sum = np.zeros(shape)
         self.width = np.full(shape, HUGE)
         self._roots = inverse_roots(1024)
         self._choice = np.empty((shape[0], streams.size), dtype=np.int64)

@@ -62,8 +62,10 @@ class ChawlaContextAware(ChawlaContextUnaware):
     ) -> None:
         design = required(problem.design, "design")
         self.members, remarks = peer_groups(design, r)
-        self.contacts, self.r = contacts_of(self.members), self.members.shape[1]
-        self._n_bandits, self._always = design.n_bandits, recommendation == "always"
+        self.contacts = contacts_of(self.members)
+        self.r = self.members.shape[1]
+        self._n_bandits = design.n_bandits
+        self._always = recommendation == "always"
         self._rank = design.rank % self.r
         self._share_size = -(-design.n_bandits // (self.members >= 0).sum(axis=1))
         self.n_dynamic = self.r + 1 + int(self._share_size.max())

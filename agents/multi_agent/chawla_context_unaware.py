@@ -95,7 +95,8 @@ class ChawlaContextUnaware(Phased):
     def _activate(self, active: BoolArray) -> None:
         """Fill the dynamic slots with the active arms that are not sticky, in order, and give the rest a low index."""
         self._store()
-        self.active, self._outdated = active, False
+        self.active = active
+        self._outdated = False
         order = np.argsort(self._sticky.astype(np.int8) + (self._sticky | ~active), axis=1, kind="stable")
         self.arms[:, self.n_sticky :] = order[:, : self.arms.shape[1] - self.n_sticky]
         live, pulls, sums = (np.take_along_axis(x, self.arms, 1) for x in (active, self._all_pulls, self._all_sums))

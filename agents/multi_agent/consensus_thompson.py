@@ -36,7 +36,8 @@ class ConsensusThompson(Consensus):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self._stream, self._gaussian = streams.agent, problem.noise_sd is not None
+        self._stream = streams.agent
+        self._gaussian = problem.noise_sd is not None
         if not self._gaussian:
             need_unit_interval(problem)
 
@@ -46,10 +47,12 @@ class ConsensusThompson(Consensus):
 
     def scores(self, t: int) -> FloatArray:
         """A draw from every posterior."""
-        pulls, sums = self.n * self.statistics[:, 0], self.n * self.statistics[:, 1]
+        pulls = self.n * self.statistics[:, 0]
+        sums = self.n * self.statistics[:, 1]
         size = pulls.shape[-1]
         if not self._gaussian:
-            wins, losses = sums.reshape(-1, size), (pulls - sums).reshape(-1, size)
+            wins = sums.reshape(-1, size)
+            losses = (pulls - sums).reshape(-1, size)
             return self._stream.betas(t, 1.0 + wins, 1.0 + losses).reshape(pulls.shape)
         noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
         draws: FloatArray = sums / pulls + self.sd * noise / np.sqrt(pulls)

@@ -55,7 +55,8 @@ class ConsensusUCB(Consensus):
     ) -> None:
         check_positive("gamma", gamma, "with gamma <= 0 UCB never explores")
         super().__init__(problem, streams, **shared)
-        self.gamma, coop = gamma, bonus == "coop"
+        self.gamma = gamma
+        coop = bonus == "coop"
         self._centrality = self.mixer.excess_variance[:, None, None] if coop else 0.0
         self._log_n = 0.0 if coop else np.array([log(n) for n in self.n.flat]).reshape(self.n.shape)
 

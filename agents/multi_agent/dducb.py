@@ -86,10 +86,12 @@ class DDUCB(Consensus):
         reliable = required(problem.network, "network").reliable
         if accelerated and not reliable:
             raise UnsupportedProblem("accelerated=True is unstable with loss, budget, away or splits: leave it out")
-        self.eta, self.accelerated = eta, reliable if accelerated is None else accelerated
+        self.eta = eta
+        self.accelerated = reliable if accelerated is None else accelerated
         self.steps = steps or stage_length(int(self.n.max()), self.mixer.second_eigenvalue, epsilon)
         self.mixing, self.mixed, self._previous = np.zeros((3, *self.statistics.shape))
-        self._n_arms, self._stage = problem.n_arms, self.steps * self.mixer.rounds
+        self._n_arms = problem.n_arms
+        self._stage = self.steps * self.mixer.rounds
         self._momentum = 1.0
 
     def scores(self, t: int) -> FloatArray:
@@ -120,14 +122,19 @@ class DDUCB(Consensus):
             square = self.mixer.second_eigenvalue * self.mixer.second_eigenvalue
             self._momentum = 1.0 / (1.0 - square * (0.5 if step == 1 else 0.25 * self._momentum))
             averaged = self._previous + self._momentum * (averaged - self._previous)
-        self._previous, self.mixing = self.mixing, averaged
+        self._previous = self.mixing
+        self.mixing = averaged
 
     def _next_stage(self, finished: int) -> None:
         """Use what was mixed, and begin to mix the own statistics; in the first stage, these are all that is known."""
-        own, self.statistics = self.statistics, np.zeros_like(self.statistics)
+        own = self.statistics
+        self.statistics = np.zeros_like(self.statistics)
         if finished == 0:
-            self.mixed, self.mixing = own / self.n[:, None], own
+            self.mixed = own / self.n[:, None]
+            self.mixing = own
         elif self.accelerated:
-            self.mixed, self.mixing = self.mixing if finished == 1 else self.mixed + self.mixing, own
+            self.mixed = self.mixing if finished == 1 else self.mixed + self.mixing
+            self.mixing = own
         else:
-            self.mixed, self.mixing = self.mixing, self.mixing + own
+            self.mixed = self.mixing
+            self.mixing = self.mixing + own

@@ -87,14 +87,17 @@ class GossipWrapper:
     ) -> None:
         check_positive("first_phase", first_phase, "rounds count from 1")
         check_within("growth", growth, "(1, 1000]", "phases must grow")
-        self.network, design = required(problem.network, "network"), required(problem.design, "design")
-        n_arms, n_learners = problem.n_arms, design.rank.size
+        self.network = required(problem.network, "network")
+        design = required(problem.design, "design")
+        n_arms = problem.n_arms
+        n_learners = design.rank.size
         lists, size = active_lists(design, streams, n_arms, sticky, sticky_size, gamma, dynamic=0)
         first = np.zeros((n_arms, n_learners, streams.size), dtype=np.bool_)
         np.put_along_axis(first, np.atleast_3d(lists).swapaxes(0, 1), True, axis=0)
         self.pulls = np.zeros(first.shape, dtype=np.int64)
         self.learners = copies_of(learner, problem, streams, n_learners, active=first)
-        self._phase_end, self._growth = first_phase, growth
+        self._phase_end = first_phase
+        self._growth = growth
         self._arms = np.arange(n_arms)[:, None, None]
         self._sticky = first | (sticky == "random")  # how likely random sets are to cover is remarked instead
         miss = miss_probability(design, n_arms, size)

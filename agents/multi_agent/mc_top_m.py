@@ -49,7 +49,8 @@ class MCTopM:
         n_players = players_who_collide(problem)
         need_unit_interval(problem)
         shape = (problem.n_arms, n_players, streams.size)
-        self._stream, self._now = streams.agent, np.zeros(shape)
+        self._stream = streams.agent
+        self._now = np.zeros(shape)
         self.pulls, self.reward_sum, self.index = np.zeros((3, *shape))
         self.arm = np.zeros(shape[1:], dtype=np.int64)
         self.seated, self.met = np.zeros((2, *shape[1:]), dtype=np.bool_)
@@ -57,7 +58,8 @@ class MCTopM:
 
     def _indices(self, t: int) -> FloatArray:
         k, n, b = self.pulls.shape
-        pulls, index = self.pulls.reshape(k, n * b), np.empty((k, n * b))
+        pulls = self.pulls.reshape(k, n * b)
+        index = np.empty((k, n * b))
         mean = self.reward_sum.reshape(k, n * b) / np.maximum(pulls, 1.0)
         bernoulli_indices(mean, pulls, np.zeros_like(mean), log(max(t, 2)), index)
         return np.where(pulls > 0.0, index, HUGE).reshape(k, n, b)
@@ -80,7 +82,9 @@ class MCTopM:
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         assert feedback.observations is not None  # players who collide have them
-        self.arm, self.seated, self.index = action.copy(), self._sits, self._now
+        self.arm = action.copy()
+        self.seated = self._sits
+        self.index = self._now
         self.met = feedback.observations > 0.0
         player, lane = np.nonzero(~self.met)
         self.pulls[action[player, lane], player, lane] += 1.0

@@ -77,7 +77,9 @@ def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
-            doing, since, seat = players.doing[i, b], players.since[i, b], players.seat[i, b]
+            doing = players.doing[i, b]
+            since = players.since[i, b]
+            seat = players.seat[i, b]
             rank, n_open = players.rank[i, b], players.n_open[i, b]
             if doing == SEEK and seat < 0:
                 action[i, b] = drawn[i, b]
@@ -110,31 +112,38 @@ def learn(
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
-            doing, since, arm = players.doing[i, b], players.since[i, b], action[i, b]
+            doing = players.doing[i, b]
+            since = players.since[i, b]
+            arm = action[i, b]
             players.since[i, b] = since + 1
             if doing == SEEK:
                 last = since + 1 == seeking
                 if players.seat[i, b] < 0 and (last or met[i, b] == 0.0):  # in the end even if somebody else is there
                     players.seat[i, b] = arm
                 if last:
-                    players.doing[i, b], players.since[i, b] = COUNT, 0
+                    players.doing[i, b] = COUNT
+                    players.since[i, b] = 0
             elif doing == COUNT:
                 if met[i, b] > 0.0:
                     players.n_players[i, b] += 1
                     players.rank[i, b] += since < 2 * players.seat[i, b]
                 if since + 1 == 2 * n_arms:
-                    players.doing[i, b], players.since[i, b] = EXPLORE, 0
+                    players.doing[i, b] = EXPLORE
+                    players.since[i, b] = 0
                     while 2 ** players.phase[i, b] < players.n_players[i, b]:
                         players.phase[i, b] += 1
             elif doing == EXPLORE:
                 players.own[arm, i, b] += reward[i, b]
                 players.total[arm, i, b] += reward[i, b]
                 if since + 1 == 2 ** (players.phase[i, b] + 1) * players.n_open[i, b]:
-                    players.doing[i, b], players.since[i, b] = TALK, 0
+                    players.doing[i, b] = TALK
+                    players.since[i, b] = 0
                     if players.n_players[i, b] == 1:
                         decide(players, i, b, arm, log_horizon)
             elif doing == TALK:
-                n_players, n_open, phase = players.n_players[i, b], players.n_open[i, b], players.phase[i, b]
+                n_players = players.n_players[i, b]
+                n_open = players.n_open[i, b]
+                phase = players.phase[i, b]
                 sender, _, about, bit = message(since, n_players, n_open, phase)
                 if sender != players.rank[i, b] and met[i, b] > 0.0:
                     players.total[players.open[about, i, b], i, b] += 2.0**bit
@@ -145,7 +154,8 @@ def learn(
 @kernel
 def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> None:
     """At the end of a phase, player i of lane b drops arms, takes one for good, or begins the next phase."""
-    n_players, n_open = players.n_players[i, b], players.n_open[i, b]
+    n_players = players.n_players[i, b]
+    n_open = players.n_open[i, b]
     players.pulls[i, b] += 2 ** (players.phase[i, b] + 1) * n_players
     pulls = players.pulls[i, b]
     apart = 2.0 * np.sqrt(2.0 * log_horizon / pulls)  # means that differ by more do so surely
@@ -154,13 +164,16 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
     for k in range(n_open):
         mean[k] = players.total[players.open[k, i, b], i, b] / pulls
     for k in range(n_open):
-        better, worse, open_arm = 0, 0, players.open[k, i, b]
+        better = 0
+        worse = 0
+        open_arm = players.open[k, i, b]
         for other in mean:
             better += other > mean[k] + apart
             worse += other < mean[k] - apart
         if worse >= n_open - n_players:
             if n_found == players.rank[i, b]:
-                players.doing[i, b], players.seat[i, b] = STAY, open_arm
+                players.doing[i, b] = STAY
+                players.seat[i, b] = open_arm
             n_found += 1
         elif better < n_players:
             players.open[left, i, b] = open_arm
@@ -168,13 +181,15 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
     if players.doing[i, b] == STAY:
         return
     if left == 0 or n_players <= n_found:  # somebody miscounted in the second part
-        players.doing[i, b], players.seat[i, b] = STAY, arm
+        players.doing[i, b] = STAY
+        players.seat[i, b] = arm
         return
     players.rank[i, b] -= n_found
     players.n_players[i, b] -= n_found
     players.n_open[i, b] = left
     players.phase[i, b] += 1
-    players.doing[i, b], players.since[i, b] = EXPLORE, 0
+    players.doing[i, b] = EXPLORE
+    players.since[i, b] = 0
     players.own[:, i, b] = 0.0
 
 
@@ -189,7 +204,8 @@ class SICMMAB:
         n_players = players_who_collide(problem)
         need_unit_interval(problem)
         horizon = known_horizon(problem, "for its phases", "use mc_top_m")
-        self._stream, self._log_horizon = streams.agent, log(horizon)
+        self._stream = streams.agent
+        self._log_horizon = log(horizon)
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))
         shape = (n_players, streams.size)
         numbers = {name: np.zeros(shape, dtype=np.int64) for name in Players._fields[:-3]}

@@ -41,7 +41,10 @@ class _Generations:
         if len(box) == 1:  # the package raises an error when it applies its limit to one coordinate, so `ask` does it
             options["maxstd"] = np.inf
         self._search = needed("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
-        self._box, self._low, self._side, self._exact = box, box[:, 0], box[:, 1] - box[:, 0], exact
+        self._box = box
+        self._low = box[:, 0]
+        self._side = box[:, 1] - box[:, 0]
+        self._exact = exact
         self._asked: dict[bytes, list[FloatArray]] = {}  # the package's samples, by the point that they became
         self._waiting: list[FloatArray] = []
         self._evaluated: list[tuple[FloatArray, float]] = []

@@ -26,8 +26,10 @@ class RandomSearch:
             raise UnsupportedProblem(
                 "needs a function to minimise, got a problem with arms: use the environment black_box"
             )
-        self._low, self._width = problem.box[:, :1], np.diff(problem.box)
-        self._stream, self._arm = streams.agent, np.zeros(streams.size, dtype=np.int64)
+        self._low = problem.box[:, :1]
+        self._width = np.diff(problem.box)
+        self._stream = streams.agent
+        self._arm = np.zeros(streams.size, dtype=np.int64)
         self.point = np.zeros((len(problem.box), streams.size))
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -29,7 +29,8 @@ class _Study:
     def __init__(self, box: FloatArray, seed: int) -> None:
         optuna = needed("optuna")
         optuna.logging.set_verbosity(optuna.logging.ERROR)
-        self._box, self._trials = box, dict[bytes, Any]()
+        self._box = box
+        self._trials: dict[bytes, Any] = {}
         self._study = optuna.create_study(sampler=optuna.samplers.TPESampler(seed=seed))
 
     def ask(self) -> FloatArray:

@@ -80,10 +80,12 @@ def independence_number(sees: BoolArray) -> int:
     The problem is NP-hard. While more than 32 arms are left, one of least degree is taken without a search, so on
     large graphs the result may be too small.
     """
-    joined, taken = sees | sees.T | np.eye(len(sees), dtype=np.bool_), 0
+    joined = sees | sees.T | np.eye(len(sees), dtype=np.bool_)
+    taken = 0
     while len(joined) > _EXACT:
         left = ~joined[joined.sum(axis=1).argmin()]
-        joined, taken = joined[np.ix_(left, left)], taken + 1
+        joined = joined[np.ix_(left, left)]
+        taken = taken + 1
     near = [frozenset(np.flatnonzero(row).tolist()) for row in joined]
 
     @cache
@@ -97,7 +99,8 @@ def independence_number(sees: BoolArray) -> int:
 
 def dominating_set(sees: BoolArray, targets: BoolArray) -> list[int]:
     """Arms that together observe the targets (K,), chosen greedily: at most ``1 + ln K`` times the fewest."""
-    chosen, left = [], targets.copy()
+    chosen = []
+    left = targets.copy()
     while left.any():
         chosen.append(int(sees[:, left].sum(axis=1).argmax()))
         left &= ~sees[chosen[-1]]

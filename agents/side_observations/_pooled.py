@@ -57,7 +57,8 @@ class SideInformation:
         self.cover = self._cover()
 
     def _cover(self) -> list[int]:
-        seen, cover = ~self.visible, []
+        seen = ~self.visible
+        cover = []
         while not seen.all():
             arm = int(self.best_observer[seen.argmin()])
             cover.append(arm)
@@ -170,10 +171,14 @@ class PooledPolicy(ScorePolicy):
         super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
         self.n_arms, shape = problem.n_arms, (problem.n_arms, streams.size)
-        self.information, self.mean, self.width = zeros(shape), zeros(shape), full(shape, 1e100)
-        self.mean[~self.side.visible], self.width[~self.side.visible] = -HUGE, 0.0
+        self.information = zeros(shape)
+        self.mean = zeros(shape)
+        self.width = full(shape, 1e100)
+        self.mean[~self.side.visible] = -HUGE
+        self.width[~self.side.visible] = 0.0
         weights = self.weigh()
-        self._weights, self._own_weights = np.ascontiguousarray(weights.T), np.diag(weights).copy()
+        self._weights = np.ascontiguousarray(weights.T)
+        self._own_weights = np.diag(weights).copy()
 
     def weigh(self) -> FloatArray:
         """What an observation counts, (K, K): its precision."""

@@ -38,7 +38,8 @@ class ProgramPolicy(PooledPolicy):
         check_within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
         shape = self.mean.shape
-        self.pulls, self.allocation = np.zeros(shape, dtype=np.int64), np.zeros(shape)
+        self.pulls = np.zeros(shape, dtype=np.int64)
+        self.allocation = np.zeros(shape)
         self.solver = WarmSimplex(self.side.precision, streams.size, gap_floor=gap_floor, kind=self.program)
         self._some_unseen = bool(self.side.visible.any() and not self.side.visible.all())
 

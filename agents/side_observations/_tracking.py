@@ -53,16 +53,21 @@ def force(
     per_look (K,) is 1 over the precision of an arm's best observer: infinite for an arm that nobody sees, whose looks
     are then no number and never the least.
     """
-    n_arms, lanes, asked = per_look.size, np.empty(action.size, np.int64), np.empty(action.size)
+    n_arms = per_look.size
+    lanes = np.empty(action.size, np.int64)
+    asked = np.empty(action.size)
     n = left = 0
     for lane in range(action.size):
         exploring[lane] = not certain[lane]
-        lanes[n], asked[n] = lane, explored[lane] + 1
+        lanes[n] = lane
+        asked[n] = explored[lane] + 1
         n += exploring[lane]
     for s in range(n):  # a loop of its own, which is vectorised
         asked[s] = a * power(asked[s], b) / n_arms
     for s in range(n):
-        lane, weakest, least = unsigned(lanes[s]), 0, np.inf
+        lane = unsigned(lanes[s])
+        weakest = 0
+        least = np.inf
         for j in range(n_arms):
             looks = information[j, lane] * per_look[j]
             if looks < least:
@@ -98,7 +103,8 @@ def track(
             if i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget:
                 arm = i if arm < 0 or pulls[i, b] < pulls[arm, b] else arm
         if arm < 0:
-            rival, least = -1, np.inf
+            rival = -1
+            least = np.inf
             for j in range(n_arms):
                 gap = mean[lead, b] - mean[j, b]
                 clearness = gap * gap / (width[j, b] * width[j, b] + width[lead, b] * width[lead, b])
@@ -127,14 +133,16 @@ class TrackingPolicy(ProgramPolicy):
         check_within("a", a, "(0, 0.5]", "it scales forced exploration")
         check_within("b", b, "(0, 1)", "forced exploration grows like n^b")
         super().__init__(problem, streams, **shared)
-        self.a, self.b = a, b
+        self.a = a
+        self.b = b
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)
         self._mute = self.side.sees.sum(axis=1) == 0  # arms that show nothing
         with np.errstate(divide="ignore"):
             self._per_look = 1.0 / self.side.precision.max(axis=0)
-        self._all, self._certain = np.arange(size), np.empty(size, dtype=np.bool_)
+        self._all = np.arange(size)
+        self._certain = np.empty(size, dtype=np.bool_)
 
     def budget(self, t: int) -> float:
         """Plays that one unit of the allocation stands for in round t."""
@@ -145,7 +153,9 @@ class TrackingPolicy(ProgramPolicy):
         raise TypeError(f"{type(self).__name__} does not define certify(budget, leader, certain)")
 
     def choose(self, t: int) -> IntArray:
-        side, action, budget = self.side, self._action, self.budget(t)
+        side = self.side
+        action = self._action
+        budget = self.budget(t)
         argmax(self.mean, action, self._best)
         self.certify(budget, action, self._certain)
         seen = self.information, self._per_look, side.best_observer, self.explored, self._exploring

@@ -65,7 +65,8 @@ class EpsilonGreedyLP(PooledPolicy):
         super().__init__(problem, streams, tie=tie)
         plays = self.side.covering_plays()
         total = float(plays.sum())
-        self.cover_plays, self._slope = plays, c * total / (d * d)
+        self.cover_plays = plays
+        self._slope = c * total / (d * d)
         self._cumulative = np.cumsum(plays) / total if total > 0 else np.ones(self.n_arms)
         self._stream = streams.agent
 

@@ -64,7 +64,8 @@ class Exp3G(GraphLossEstimator):
                 gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
             else:
                 gamma = min(math.sqrt(1.0 / (independence_number(sees) * horizon)), 0.5)
-        self.gamma, self.eta = gamma, eta or (gamma * gamma / len(explored) if weak.any() else 2.0 * gamma)
+        self.gamma = gamma
+        self.eta = eta or (gamma * gamma / len(explored) if weak.any() else 2.0 * gamma)
         self._exploration = np.zeros((n_arms, 1))
         self._exploration[explored] = gamma / len(explored)
 

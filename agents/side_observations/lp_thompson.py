@@ -67,11 +67,13 @@ def resolve_doubts(
         lead, sampled = leader[b], action[b]
         doubt = lead if blind[lead] and width[lead, b] > width[sampled, b] else sampled
         if sees[lead, doubt]:
-            shown, gap = precision[lead, doubt], mean[lead, b] - mean[doubt, b]
+            shown = precision[lead, doubt]
+            gap = mean[lead, b] - mean[doubt, b]
             dim = shown < 0.02 * precision[best_observer[doubt], doubt] and shown * gap * gap < needed
             action[b] = sampled if dim or allocation[sampled, b] > 0.0 else lead
             continue
-        observer, least = best_observer[doubt], np.inf
+        observer = best_observer[doubt]
+        least = np.inf
         for i in range(pulls.shape[0]):
             plays = allocation[i, b]
             if plays > 0.0 and sees[i, doubt]:
@@ -87,11 +89,14 @@ class LPThompson(ProgramPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self._key, self._normals = streams.agent.key, np.empty((2, streams.size))
+        self._key = streams.agent.key
+        self._normals = np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
 
     def choose(self, t: int) -> IntArray:
-        side, action, leader = self.side, self._action, self._leader
+        side = self.side
+        action = self._action
+        leader = self._leader
         argmax(self.mean, leader, self._best)
         thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, action)
         lanes = np.flatnonzero(action != leader)

@@ -49,7 +49,8 @@ __all__ = ["LPTracking"]
 @kernel
 def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
     """Likelihood-ratio test of each lane's leader against every other arm: write whether it passes all, (B,)."""
-    leader_mean, leader_variance = np.empty(leader.size), np.empty(leader.size)
+    leader_mean = np.empty(leader.size)
+    leader_variance = np.empty(leader.size)
     certain.fill(True)
     for b in range(leader.size):
         root = width[leader[b], b]
@@ -76,7 +77,8 @@ class LPTracking(TrackingPolicy):
     ) -> None:
         check_at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
-        self.c, self.always_solve = c, always_solve
+        self.c = c
+        self.always_solve = always_solve
 
     def budget(self, t: int) -> float:
         """Evidence asked for in round t, and pulls per unit of the allocation."""

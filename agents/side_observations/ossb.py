@@ -47,8 +47,11 @@ def explore(
     """Replace the leader in ``action`` where some arm has fewer than ``target * allocation`` pulls: (K, B), (B,)."""
     n_arms = pulls.shape[0]
     for b in range(action.size):
-        leader, fewest, behind = action[b], -1, -1
-        enough, least = True, math.inf
+        leader = action[b]
+        fewest = -1
+        behind = -1
+        enough = True
+        least = math.inf
         for i in range(n_arms):
             wanted = allocation[i, b]
             if visible[i] and (fewest < 0 or pulls[i, b] < pulls[fewest, b]):
@@ -87,7 +90,8 @@ class OSSB(ProgramPolicy):
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
         check_at_least("gamma", gamma, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
-        self.epsilon, self.gamma = epsilon, gamma
+        self.epsilon = epsilon
+        self.gamma = gamma
         self.explored = np.zeros(streams.size, dtype=np.int64)
         self._exploring = np.zeros(streams.size, dtype=np.int64)
         self._lanes = np.arange(streams.size)

@@ -39,7 +39,8 @@ class PooledThompson(PooledPolicy):
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
-        self._key, self._normals = streams.agent.key, np.empty((2, streams.size))
+        self._key = streams.agent.key
+        self._normals = np.empty((2, streams.size))
 
     def choose(self, t: int) -> IntArray:
         thompson_gaussian.choose(self._key, self.mean, self.width, self._normals, self._best, t, self._action)

@@ -57,7 +57,8 @@ def ask_observers(
 ) -> None:
     """Replace a blind arm that is not certainly the best by who tells most about it or its strongest rival."""
     for b in range(action.size):
-        a, rival = action[b], -1
+        a = action[b]
+        rival = -1
         if not blind[a]:
             continue
         for k in range(index.shape[0]):

@@ -63,7 +63,9 @@ def play_phase(
     for b in range(action.size):
         arm = -1
         while arm < 0:
-            m, n_left, top = phase[b], 0, -1
+            m = phase[b]
+            n_left = 0
+            top = -1
             for k in range(n_arms):
                 if left[k, b]:
                     n_left += 1
@@ -71,7 +73,9 @@ def play_phase(
             if n_left <= 1 or m >= phases.shape[0]:
                 arm = max(top, 0)
                 break
-            n, radius, fewest = phases[m, 0], phases[m, 1], phases[m, 2]
+            n = phases[m, 0]
+            radius = phases[m, 1]
+            fewest = phases[m, 2]
             for k in range(n_arms):
                 if n_left >= fewest:
                     if pulls[k, b] < targets[m, k]:
@@ -136,7 +140,8 @@ class UCBLP(PooledPolicy):
 
 def phase_table(horizon: int, sigma: float, cover: float, cover_while: str) -> FloatArray:
     """One row (n, r, fewest arms for which the cover is used) for each phase, shape (M, 3)."""
-    rows, resolution = [], 1.0
+    rows = []
+    resolution = 1.0
     while horizon * resolution**2 >= math.e:
         budget = log(horizon * resolution**2)
         n = math.ceil(2.0 * budget / resolution**2)

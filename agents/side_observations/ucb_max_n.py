@@ -35,7 +35,8 @@ __all__ = ["UCBMaxN"]
 @kernel
 def best_seen(mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntArray, chosen: IntArray) -> IntArray:
     """Of the arms that each lane's arm sees, the one with the largest mean: seen_by (K, K) has a row for each seen."""
-    action, best = np.empty_like(chosen), np.empty(chosen.size)
+    action = np.empty_like(chosen)
+    best = np.empty(chosen.size)
     for b in range(chosen.size):
         a = chosen[b]
         action[b] = a if seen_by[a, a] else best_observer[a]

@@ -39,7 +39,8 @@ __all__ = ["WGS"]
 @kernel
 def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
     """Write whether each arm, and the leader, was seen well enough for its gap, (B,)."""
-    leader_mean, least_gap = np.empty(leader.size), np.full(leader.size, math.inf)
+    leader_mean = np.empty(leader.size)
+    least_gap = np.full(leader.size, math.inf)
     certain.fill(True)
     for b in range(leader.size):
         leader_mean[b] = mean[leader[b], b]

@@ -32,13 +32,15 @@ def _rotate(matrix: FloatArray, p: int, q: int, cosine: float, sine: float) -> N
     """Rotate the columns p and q."""
     for i in range(matrix.shape[0]):
         x, y = matrix[i, p], matrix[i, q]
-        matrix[i, p], matrix[i, q] = cosine * x - sine * y, sine * x + cosine * y
+        matrix[i, p] = cosine * x - sine * y
+        matrix[i, q] = sine * x + cosine * y
 
 
 @kernel
 def _diagonalise(matrix: FloatArray) -> FloatArray:
     """Jacobi's eigenvalue method: leave the eigenvalues on the diagonal, and return the eigenvectors as columns."""
-    m, vectors = matrix.shape[0], np.zeros(matrix.shape)
+    m = matrix.shape[0]
+    vectors = np.zeros(matrix.shape)
     for i in range(m):
         vectors[i, i] = 1.0
     for _ in range(MOST_SWEEPS):
@@ -66,7 +68,9 @@ def _diagonalise(matrix: FloatArray) -> FloatArray:
 @kernel
 def least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
     """The shortest solution x (m,) of ``gram x = moment``."""
-    m, matrix, x = moment.size, gram.copy(), np.zeros(moment.size)
+    m = moment.size
+    matrix = gram.copy()
+    x = np.zeros(moment.size)
     vectors = _diagonalise(matrix)
     largest = 0.0
     for i in range(m):
@@ -94,7 +98,9 @@ def _descent(gram: FloatArray, moment: FloatArray, x: FloatArray, i: int) -> flo
 @kernel
 def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArray) -> int:
     """Move x (m,), some start, to the minimiser with ``|x[j]| <= bound[j]``; return the number of steps taken."""
-    m, part, descent = moment.size, np.empty(gram.shape), np.empty(moment.size)
+    m = moment.size
+    part = np.empty(gram.shape)
+    descent = np.empty(moment.size)
     state = np.empty(m)  # -1 at the lower wall, 0 free, 1 at the upper wall
     scale = 0.0
     for j in range(m):
@@ -114,7 +120,8 @@ def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArra
             if state[j] == 0.0 and abs(x[j] + step[j]) > bound[j]:
                 room = (bound[j] if step[j] > 0.0 else -bound[j]) - x[j]
                 if room / step[j] < length:
-                    length, wall = room / step[j], j
+                    length = room / step[j]
+                    wall = j
         for j in range(m):
             if state[j] == 0.0:
                 x[j] += length * step[j]
@@ -124,7 +131,8 @@ def in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArra
             if wall == freed and length <= 0.0:
                 return steps
             continue
-        worst, freed = TOLERANCE * scale, -1
+        worst = TOLERANCE * scale
+        freed = -1
         for i in range(m):
             if state[i] != 0.0 and bound[i] > 0.0:
                 pull = -state[i] * _descent(gram, moment, x, i)  # towards the inside

@@ -68,7 +68,8 @@ def chebyshev(context: FloatArray, low: float, high: float, out: FloatArray) -> 
     """
     for b in range(context.size):
         x = 2.0 * (min(max(context[b], low), high) - low) / (high - low) - 1.0
-        before, now = x, 1.0
+        before = x
+        now = 1.0
         for j in range(out.shape[0]):
             out[j, b] = now
             before, now = now, 2.0 * x * now - before
@@ -94,8 +95,10 @@ def refit(
     gram: FloatArray, moment: FloatArray, squares: float, scale: float, bound: FloatArray, theta: FloatArray
 ) -> tuple[float, bool]:
     """Fit theta (m,) of one arm in one lane; return the residual sum of squares, and whether the box was met."""
-    matrix, target = gram.copy(), moment / scale
-    x, outside = least_norm(matrix, target), False
+    matrix = gram.copy()
+    target = moment / scale
+    x = least_norm(matrix, target)
+    outside = False
     for i in range(x.size):
         outside |= abs(x[i]) > bound[i]
     if outside:
@@ -130,8 +133,10 @@ def learn(
     n_arms, m = theta.shape[0], theta.shape[1]
     bound = np.empty(m)
     for b in range(action.size):
-        largest, least = max(state[0, b], cost[b]), min(state[1, b], cost[b])
-        state[0, b], state[1, b] = largest, least
+        largest = max(state[0, b], cost[b])
+        least = min(state[1, b], cost[b])
+        state[0, b] = largest
+        state[1, b] = least
         slope = (largest - (0.0 if from_zero else least)) / width
         ratio = 2.0 + 4.0 * width * (slope / largest) * logs[0]
         scale = largest * ratio
@@ -143,7 +148,8 @@ def learn(
                 residual[k, b] = left
                 state[3, b] = left if outside else 0.0
         state[2, b] = scale
-        y, target = prediction[action[b], b], cost[b] if as_code else cost[b] - 1.0
+        y = prediction[action[b], b]
+        target = cost[b] if as_code else cost[b] - 1.0
         state[4, b] += y * y
         state[5, b] += y * target
         state[6, b] += target * target
@@ -190,16 +196,22 @@ class ChebCB(ScorePolicy):
             )
         super().__init__(problem, streams)
         self._top = problem.reward_range[1]
-        n_arms, size, m = problem.n_arms, streams.size, features
-        self._from_zero, self._as_code = least == "zero", residual == "code"
+        n_arms = problem.n_arms
+        size = streams.size
+        m = features
+        self._from_zero = least == "zero"
+        self._as_code = residual == "code"
         self._logs = np.array([1.0 + log(float(m)), np.pi + 2.0 / np.pi * log(2.0 * m + 1.0)])
         self._stream = streams.agent
         self.theta = np.zeros((n_arms, m, size))
         self.eta = np.zeros(size)
         self.p = np.empty((n_arms, size))
-        self._features, self._prediction = np.empty((m, size)), np.empty((n_arms, size))
-        self.gram, self.moment = np.zeros((n_arms, m, m, size)), np.zeros((n_arms, m, size))
-        self.sums, self.residual = np.zeros((n_arms, 2, size)), np.zeros((n_arms, size))
+        self._features = np.empty((m, size))
+        self._prediction = np.empty((n_arms, size))
+        self.gram = np.zeros((n_arms, m, m, size))
+        self.moment = np.zeros((n_arms, m, size))
+        self.sums = np.zeros((n_arms, 2, size))
+        self.residual = np.zeros((n_arms, size))
         self.state = np.zeros((7, size))
         self.state[1] = np.inf
 

@@ -49,7 +49,8 @@ _SUM_TOLERANCE = 1e-8  # how far a sum may be from 1 to pass for a distribution
 def nearest(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
     """Index of the nearest centre, the lower of equals: context (B,), centres (m,), out (B,)."""
     for b in range(context.size):
-        best, chosen = abs(context[b] - centres[0]), 0
+        best = abs(context[b] - centres[0])
+        chosen = 0
         for i in range(1, centres.size):
             distance = abs(context[b] - centres[i])
             if distance < best:
@@ -141,13 +142,17 @@ class TsallisINFBinned:
         low, high = scalar_context(problem) if bins > 1 else (0.0, 1.0)
         self.centres = low + (high - low) * (np.arange(bins) + 0.5) / bins
         n_arms, size = problem.n_arms, streams.size
-        self._stream, self.newton = streams.agent, newton
+        self._stream = streams.agent
+        self.newton = newton
         self.loss_sum = np.zeros((bins, n_arms, size))
-        self.rounds, self.total = np.zeros((bins, size)), np.zeros((bins, size))
+        self.rounds = np.zeros((bins, size))
+        self.total = np.zeros((bins, size))
         self.x = np.full((bins, size), -1.0)
         self.p = np.empty((n_arms, size))
-        self._scaled, self._weights = np.empty((n_arms, size)), np.empty((n_arms, size))
-        self._bin, self._action = np.zeros(size, dtype=np.int64), np.empty(size, dtype=np.int64)
+        self._scaled = np.empty((n_arms, size))
+        self._weights = np.empty((n_arms, size))
+        self._bin = np.zeros(size, dtype=np.int64)
+        self._action = np.empty(size, dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.centres.size > 1:

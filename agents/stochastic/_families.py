@@ -70,7 +70,8 @@ def family_evidence(mean: FloatArray, pulls: FloatArray, shape: float, best: Flo
     """``pulls * kl(mean, best)``: (K, B), best is (B,)."""
     for k in range(mean.shape[0]):
         for b in range(best.size):
-            p, q = max(mean[k, b], _TINY), max(best[b], _TINY)
+            p = max(mean[k, b], _TINY)
+            q = max(best[b], _TINY)
             weight, ratio = (shape, p / q) if shape > 0.0 else (p, q / p)
             out[k, b] = pulls[k, b] * weight * (ratio - 1.0 - log(ratio))
 

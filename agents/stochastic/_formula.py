@@ -140,7 +140,8 @@ class FormulaPolicy(IndexPolicy):
         for name in ("variance", "square_sum"):
             if name in self._asks:
                 setattr(self, name, zeros(self.mean.shape))
-        self._scale, self._rescaling = reward_scale(problem, None), (float(shift), float(factor))
+        self._scale = reward_scale(problem, None)
+        self._rescaling = (float(shift), float(factor))
         self._constants = (float(problem.n_arms), float(problem.horizon or 0), *(parameters[n] for n in self._own))
         self._try_plainly(parameters)
 
@@ -254,9 +255,12 @@ def _learner(keeps_variance: bool, keeps_squares: bool) -> Any:
     ) -> None:  # fmt: skip  # arguments in rows that belong together
         mean, pulls, variance, square_sum = record
         for i in range(action.size):
-            a, b, x = unsigned(action[i]), lane_of(i, lanes), (reward[i] - shift) * factor
+            a = unsigned(action[i])
+            b = lane_of(i, lanes)
+            x = (reward[i] - shift) * factor
             if keeps_variance:
-                n, distance = pulls[a, b], x - mean[a, b]
+                n = pulls[a, b]
+                distance = x - mean[a, b]
                 variance[a, b] = n / (n + 1.0) * (variance[a, b] + distance * distance / (n + 1.0))
             if keeps_squares:
                 square_sum[a, b] += x * x

@@ -54,11 +54,15 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
     It sorts a and b by slope.
     """
     for i in range(1, a.size):
-        j, height, slope = i - 1, a[i], b[i]
+        j = i - 1
+        height = a[i]
+        slope = b[i]
         while j >= 0 and (b[j] > slope or (b[j] == slope and a[j] > height)):
-            a[j + 1], b[j + 1] = a[j], b[j]
+            a[j + 1] = a[j]
+            b[j + 1] = b[j]
             j -= 1
-        a[j + 1], b[j + 1] = height, slope
+        a[j + 1] = height
+        b[j + 1] = slope
     n = 0
     for i in range(a.size):
         if n > 0 and b[i] == b[keep[n - 1]]:  # the line before is nowhere higher
@@ -71,7 +75,8 @@ def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> flo
                 break
             n -= 1
             takes_over = -HUGE
-        keep[n], start[n] = i, takes_over
+        keep[n] = i
+        start[n] = takes_over
         n += 1
     total = 0.0
     for i in range(1, n):

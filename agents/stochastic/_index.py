@@ -34,7 +34,8 @@ def add_reward(mean: FloatArray, pulls: FloatArray, reward_sum: FloatArray, a: i
 
     The mean is the ratio of sum and pulls, not a running mean: arms with the same record tie exactly.
     """
-    n, total = pulls[a, b] + 1.0, reward_sum[a, b] + reward
+    n = pulls[a, b] + 1.0
+    total = reward_sum[a, b] + reward
     pulls[a, b] = n
     reward_sum[a, b] = total
     mean[a, b] = total / n

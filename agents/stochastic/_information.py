@@ -73,22 +73,31 @@ def weigh_best(
         The expected regret of each arm, (K,); the probability that it is the best, (K,); and in row a the mean of every
         arm if arm a is the best, (K, K).
     """
-    mean, width, wins, losses = means[:, b], widths[:, b], shapes[0, :, b], shapes[1, :, b]
-    n_arms, bounded = mean.size, wins[0] > 0.0
+    mean = means[:, b]
+    width = widths[:, b]
+    wins = shapes[0, :, b]
+    losses = shapes[1, :, b]
+    n_arms = mean.size
+    bounded = wins[0] > 0.0
     low, high = -np.inf, -np.inf
     for k in range(n_arms):
         far = reach(mean[k], width[k], wins[k], losses[k])
-        low, high = max(low, mean[k] - far), max(high, mean[k] + far)
+        low = max(low, mean[k] - far)
+        high = max(high, mean[k] + far)
     if bounded:
         low, high = max(low, 0.0), min(high, 1.0)
     step = (high - low) / CELLS
 
-    mass, below, under = np.empty((CELLS, n_arms)), np.empty((CELLS, n_arms)), np.empty((CELLS, n_arms))
+    mass = np.empty((CELLS, n_arms))
+    below = np.empty((CELLS, n_arms))
+    under = np.empty((CELLS, n_arms))
     density = np.empty(CELLS)
     for k in range(n_arms):
         start = mean[k] - reach(mean[k], width[k], wins[k], losses[k])
         start = max(start, 0.0) if bounded else start
-        part, total, moment = (low - start) / CELLS_BELOW, 0.0, 0.0
+        part = (low - start) / CELLS_BELOW
+        total = 0.0
+        moment = 0.0
         if part > 0.0:
             fill_density(mean[k], width[k], wins[k], losses[k], start, part, density[:CELLS_BELOW])
             for n in range(CELLS_BELOW):
@@ -96,8 +105,10 @@ def weigh_best(
                 moment += part * density[n] * (start + (n + 0.5) * part)
         fill_density(mean[k], width[k], wins[k], losses[k], low, step, density)
         for n in range(CELLS):
-            x, m = low + (n + 0.5) * step, step * density[n]
-            mass[n, k], below[n, k] = m, total + 0.5 * m
+            x = low + (n + 0.5) * step
+            m = step * density[n]
+            mass[n, k] = m
+            below[n, k] = total + 0.5 * m
             under[n, k] = (moment + 0.5 * m * x) / below[n, k] if below[n, k] > 0.0 else x
             total += m
             moment += m * x
@@ -111,10 +122,14 @@ def weigh_best(
                 below[n, k] = min(max(away + 0.5, 1e-30), 1.0)
                 under[n, k] = mean[k]
 
-    regret, chance, mean_if_best = np.zeros(n_arms), np.zeros(n_arms), np.zeros((n_arms, n_arms))
+    regret = np.zeros(n_arms)
+    chance = np.zeros(n_arms)
+    mean_if_best = np.zeros((n_arms, n_arms))
     best = np.empty(n_arms)  # probability that an arm is the best and has its mean in this cell
     for n in range(CELLS):
-        x, product, anyone = low + (n + 0.5) * step, 1.0, 0.0
+        x = low + (n + 0.5) * step
+        product = 1.0
+        anyone = 0.0
         for k in range(n_arms):
             product *= below[n, k]
         for a in range(n_arms):
@@ -132,14 +147,16 @@ def weigh_best(
         for k in range(n_arms):
             mean_if_best[a, k] = mean_if_best[a, k] / chance[a] if chance[a] > 0.0 else mean[k]
     for k in range(n_arms):
-        regret[k], chance[k] = regret[k] / total, chance[k] / total
+        regret[k] = regret[k] / total
+        chance[k] = chance[k] / total
     return regret, chance, mean_if_best
 
 
 @kernel
 def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
     """Draw from the mixture of two arms with the least ratio of squared regret to gain."""
-    choice, least = 0, np.inf
+    choice = 0
+    least = np.inf
     for i in range(regret.size):
         for j in range(i + 1):
             d, g = regret[i] - regret[j], gain[i] - gain[j]
@@ -148,7 +165,8 @@ def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
                 loss, known = regret[j] + share * d, gain[j] + share * g
                 ratio = loss * loss / max(known, 1e-300)
                 if ratio < least:
-                    choice, least = i if uniform < share else j, ratio
+                    choice = i if uniform < share else j
+                    least = ratio
     return choice
 
 

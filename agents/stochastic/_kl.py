@@ -90,7 +90,8 @@ def gaussian_evidence(
 def refresh_entropy(entropy: FloatArray, mean: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Recompute the negative entropy of the arm that was played."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         entropy[a, b] = negative_entropy(mean[a, b])
 
 
@@ -110,7 +111,9 @@ class Evidence:
         sd = None if self._family else noise_or_unit_interval(problem)
         self._precision = None if sd is None else 0.5 / np.maximum(sd * sd, 1e-150)
         self.entropy = np.zeros((problem.n_arms, size))
-        self._best, self._log_best, self._log_rest = np.empty(size), np.empty(size), np.empty(size)
+        self._best = np.empty(size)
+        self._log_best = np.empty(size)
+        self._log_rest = np.empty(size)
 
     def statistic(self, reward: FloatArray) -> FloatArray:
         """What the means average: the sufficient statistic of rewards (n,)."""

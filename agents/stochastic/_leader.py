@@ -69,7 +69,8 @@ class Known(NamedTuple):
 
 def nothing_known(n_arms: int, size: int) -> Unnamed:
     """`Known` as agents keep it, (K, B), of arms that were never played: above all others, and all the same."""
-    unplayed, flat = np.full((size, n_arms), _UNPLAYED), np.zeros((size, n_arms))
+    unplayed = np.full((size, n_arms), _UNPLAYED)
+    flat = np.zeros((size, n_arms))
     return unplayed.T, unplayed.copy().T, flat.T
 
 
@@ -89,7 +90,8 @@ class Leaders:
         self._lead = zeros((len(lead_type._fields), 1, size))  # the engine would take the rows of a matrix for arms
         self._limit = lead_type._fields.index("limit")
         self._lead[self._limit] = -HUGE
-        self._behind, rows = zeros(1, np.int64), zeros((11, size + -size % _VECTOR))
+        self._behind = zeros(1, np.int64)
+        rows = zeros((11, size + -size % _VECTOR))
         self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO))
 
     def follow_arms(self, problem: Problem, known: Unnamed) -> bool:
@@ -100,7 +102,8 @@ class Leaders:
 
     def _admit(self, known: Known, absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
         for bound in (known.least, known.anchor):
-            bound[absent], bound[added] = _ABSENT, _UNPLAYED
+            bound[absent] = _ABSENT
+            bound[added] = _UNPLAYED
         self._lead[self._limit, 0, added.any(axis=0)] = -HUGE
 
     def state(self, agent: Any) -> Unnamed:
@@ -111,7 +114,9 @@ class Leaders:
 
 @inline
 def _note(known: Known, a: int, b: int, least: float, anchor: float, slope: float) -> None:
-    known.least[b, a], known.anchor[b, a], known.slope[b, a] = least, anchor, slope
+    known.least[b, a] = least
+    known.anchor[b, a] = anchor
+    known.slope[b, a] = slope
 
 
 @inline
@@ -130,7 +135,9 @@ def start_anew(known: Known, a: int, b: int) -> None:
 @inline
 def top_two(bound: FloatArray) -> tuple[int, float]:
     """Find the arm with the largest bound, the lowest of equals, and the second largest bound."""
-    a, first, second = 0, bound[0], 0.0
+    a = 0
+    first = bound[0]
+    second = 0.0
     for k in range(1, bound.size):
         value = bound[k]
         better = value > first
@@ -156,7 +163,9 @@ def _others_stay_below(known: Known, mark: float, leader: int, b: int) -> float:
 def _catch_up(record: Unnamed, known: Known, a: int, b: int, total: float, n: float) -> None:
     """Arm a of lane b was played: n times in all, for this sum of rewards."""
     mean, pulls, reward_sum = record
-    mean[a, b], pulls[a, b], reward_sum[a, b] = total / n, n, total
+    mean[a, b] = total / n
+    pulls[a, b] = n
+    reward_sum[a, b] = total
     forget(known, a, b)
 
 
@@ -204,12 +213,18 @@ def kernels_of(
             a, second = top_two(bound)
             if known.least[b, a] == bound[a]:
                 return a, second
-            total, n, own = reward_sum[a, b], pulls[a, b], level if offset is None else level + offset[a, b]
+            total = reward_sum[a, b]
+            n = pulls[a, b]
+            own = level if offset is None else level + offset[a, b]
             j = int(11.0 * n + total) % _MEMO
             if memo[0, j] != n or memo[1, j] != total or memo[2, j] != own:
-                memo[0, j], memo[1, j], memo[2, j] = n, total, own
+                memo[0, j] = n
+                memo[1, j] = total
+                memo[2, j] = own
                 memo[3, j], memo[4, j], memo[5, j] = index_of(total, n, own)
-            index, tangent, rise = memo[3, j], memo[4, j], memo[5, j]
+            index = memo[3, j]
+            tangent = memo[4, j]
+            rise = memo[5, j]
             for k in range(bound.size):  # all with this record: often many, where there are many arms
                 if k == a or (pulls[k, b] == n and reward_sum[k, b] == total):  # the total may be NaN
                     bound[k] = index
@@ -224,7 +239,10 @@ def kernels_of(
 
         ``record`` is mean, pulls and sum of every arm; ``behind[0]`` says that it lacks rewards of the leaders.
         """
-        known, lead, level, (_, pulls, reward_sum) = Known(*known), named(leads), level_of(t, parameter), record
+        known = Known(*known)
+        lead = named(leads)
+        level = level_of(t, parameter)
+        _, pulls, reward_sum = record
         failed, lanes, bound, rows, memo = scratch
         if offset is not None and not behind[0]:
             for b in range(action.size):
@@ -239,8 +257,17 @@ def kernels_of(
             return
         for j in range(_MEMO):  # the engine may have reset some of its numbers, for an arm that was replaced
             memo[0, j] = 0.0
-        tries, total, n, own, largest, second = rows[0], rows[1], rows[2], rows[3], rows[4], rows[5]
-        mark, needed, error, slope, proof = rows[6], rows[7], rows[8], rows[9], rows[10]
+        tries = rows[0]
+        total = rows[1]
+        n = rows[2]
+        own = rows[3]
+        largest = rows[4]
+        second = rows[5]
+        mark = rows[6]
+        needed = rows[7]
+        error = rows[8]
+        slope = rows[9]
+        proof = rows[10]
         for i in range(m):
             lane = unsigned(lanes[i])
             a = unsigned(action[lane])
@@ -249,7 +276,8 @@ def kernels_of(
                 anchor, rise = end_lead(lead, lane, level)
                 if lead.limit[lane] > -HUGE and 0.0 < rise < HUGE:
                     _note(known, a, lane, 0.0, anchor + MARGIN, rise)
-            lead.limit[lane], tries[i] = -HUGE, 0.0
+            lead.limit[lane] = -HUGE
+            tries[i] = 0.0
         while m:
             for i in range(m):
                 lane = unsigned(lanes[i])
@@ -258,7 +286,9 @@ def kernels_of(
                 top, below = top_two(bound)
                 if tries[i] >= _COMPARISONS or bound[unsigned(top)] == below < 1.0:
                     top, below = settle(record, offset, known, bound, memo, level, lane)
-                action[lane], largest[i], second[i] = top, bound[unsigned(top)], below
+                action[lane] = top
+                largest[i] = bound[unsigned(top)]
+                second[i] = below
             for i in range(m):
                 lane = unsigned(lanes[i])
                 a = unsigned(action[lane])
@@ -273,7 +303,8 @@ def kernels_of(
             undecided = 0
             for i in range(m):
                 lane = unsigned(lanes[i])
-                a, above = unsigned(action[lane]), second[i] + MARGIN
+                a = unsigned(action[lane])
+                above = second[i] + MARGIN
                 is_index = known.least[lane, a] == largest[i]
                 if is_index and not above < largest[i] < 1.0:  # as large as another, or never played
                     continue
@@ -283,10 +314,12 @@ def kernels_of(
                 elif not is_index:
                     bounded = own[i] > 0.0 and 0.0 < slope[i] < HUGE
                     if bounded:
-                        excess, rise = own[i] - needed[i] + error[i], slope[i] * (1.0 + error[i])
+                        excess = own[i] - needed[i] + error[i]
+                        rise = slope[i] * (1.0 + error[i])
                         now = mark[i] + (excess + abs(excess) * error[i]) * slope[i]
                         _note(known, a, lane, 0.0, now + MARGIN - rise * level, rise)
-                    lanes[undecided], tries[undecided] = lane, tries[i] + 1.0 if bounded else _COMPARISONS
+                    lanes[undecided] = lane
+                    tries[undecided] = tries[i] + 1.0 if bounded else _COMPARISONS
                     undecided += 1
             m = undecided
 
@@ -299,12 +332,15 @@ def kernels_of(
 
         Else ``last`` is 0, and a reward of another arm ends the mark. A leader with a mark has no bounds to lose.
         """
-        known, lead, behind[0] = Known(*known), named(leads), t < last
+        known = Known(*known)
+        lead = named(leads)
+        behind[0] = t < last
         for i in range(action.size):
             follow(lead, lane_of(i, lanes), reward[i])
         if t >= last:
             for i in range(action.size):
-                a, b = unsigned(action[i]), lane_of(i, lanes)
+                a = unsigned(action[i])
+                b = lane_of(i, lanes)
                 if last:
                     _catch_up(record, known, a, b, lead.total[b], lead.pulls[b])
                     continue

@@ -72,7 +72,9 @@ def _first_term(y: float, a: float, b: float) -> Fraction:
 def _next_term(fraction: Fraction, m: int, y: float, a: float, b: float) -> Fraction:
     """Add term m, scaled so that no step divides."""
     above, below, last_above, last_below, before, now = fraction
-    n, first, after = a + b, b + 1.0, now + 2.0
+    n = a + b
+    first = b + 1.0
+    after = now + 2.0
     scale = 1.0 / (first * first)
     top = (b + m - 1.0) * (n + m - 1.0) * m * (a - m) * (y * y) * (scale * before) * (scale * after)
     bottom = scale * (now * after * m + m * (a - m) * y * after + (b + m) * (first - n * y + m * (2.0 - y)) * now)
@@ -89,7 +91,9 @@ def _last_change(fraction: Fraction) -> tuple[float, float]:
 @inline
 def _tail_of(terms: Fraction, x: float, a: float, b: float, rest: float) -> tuple[float, float]:
     """The tail is ``x^a y^b / (B(a, b) F)``, with y = 1 - x and the continued fraction F."""
-    y, n, fraction = 1.0 - x, a + b, terms.above / terms.below
+    y = 1.0 - x
+    n = a + b
+    fraction = terms.above / terms.below
     log_tail = a * log(x * n / a) + b * log(y * n / b) + 0.5 * log(a * b / (2.0 * np.pi * n * fraction * fraction))
     return log_tail + rest, fraction / (x * y)
 
@@ -141,8 +145,10 @@ def far_from_mean(a: float, b: float) -> float:
 @inline
 def near_beta_quantile(a: float, b: float, normal: float) -> float:
     """About the quantile of Beta(a, b), from the ``normal`` one of the same level, by [2]."""
-    rate_a, rate_b = 1.0 / (2.0 * a - 1.0), 1.0 / (2.0 * b - 1.0)
-    h, lam = 2.0 / (rate_a + rate_b), (normal * normal - 3.0) / 6.0
+    rate_a = 1.0 / (2.0 * a - 1.0)
+    rate_b = 1.0 / (2.0 * b - 1.0)
+    h = 2.0 / (rate_a + rate_b)
+    lam = (normal * normal - 3.0) / 6.0
     root = lam + h
     w = -normal * np.sqrt(root if root > 0.0 else 0.0) / h - (rate_b - rate_a) * (lam + 5.0 / 6.0 - 2.0 / (3.0 * h))
     x: float = a / (a + b * exp(2.0 * w))
@@ -165,7 +171,9 @@ def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tupl
         The quantile x, and ``anchor`` and ``slope`` such that the quantile of any level is at most
         ``anchor + slope * level``: a tangent of a concave function lies above it.
     """
-    x, anchor, slope = near_beta_quantile(a, b, normal), 0.0, 0.0
+    x = near_beta_quantile(a, b, normal)
+    anchor = 0.0
+    slope = 0.0
     for _ in range(100):
         x = x if x > 1e-15 else 1e-15
         x = x if x < 1.0 - 1e-15 else 1.0 - 1e-15

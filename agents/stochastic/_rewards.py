@@ -148,7 +148,8 @@ class NoiseLevel:
         self.level: float | FloatArray = float(noise_scale(problem, scale).max())
         low, high = problem.reward_range or (0.0, 1.0)
         self.learnt = scale is None and problem.noise_sd is None and not _USUAL[0] <= high - low <= _USUAL[1]
-        self.ridge, self._most = 1.0, self.level
+        self.ridge = 1.0
+        self._most = self.level
         if self.learnt:
             self.level = np.full(size, self.level)
             self.first, self.count, self.mean, self.squares = np.zeros((4, size))
@@ -173,7 +174,8 @@ class NoiseLevel:
     def see_all(self, rewards: FloatArray) -> None:
         """Learn from the same rewards (n,) in every replication: as `see` for each, but for rounding."""
         mean = math.fsum(rewards.tolist()) / len(rewards)
-        error, share = mean - self.mean, len(rewards) / (self.count + len(rewards))
+        error = mean - self.mean
+        share = len(rewards) / (self.count + len(rewards))
         self.squares += math.fsum(((rewards - mean) ** 2).tolist()) + error * error * self.count * share
         self.mean += error * share
         self.count += len(rewards)

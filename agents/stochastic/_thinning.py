@@ -138,17 +138,21 @@ def list_pairs(
     for i in range(size):
         if uniform[i] < clear[i]:
             continue
-        u, product = uniform[i], 1.0
+        u = uniform[i]
+        product = 1.0
         for k in range(n_arms):
             if reach[k, i] == 1.0:
-                full[0, n_full], full[1, n_full] = i, k
+                full[0, n_full] = i
+                full[1, n_full] = k
                 n_full += 1
                 continue
             product *= 1.0 - reach[k, i]
             if u >= product:
-                candidates[0, n_candidates], candidates[1, n_candidates] = i, k
+                candidates[0, n_candidates] = i
+                candidates[1, n_candidates] = k
                 n_candidates += 1
-                u, product = uniform_at(key, i, t, 2 * n_arms + k), 1.0
+                u = uniform_at(key, i, t, 2 * n_arms + k)
+                product = 1.0
     return n_full, n_candidates
 
 
@@ -235,15 +239,19 @@ class BetaRace:
     def __init__(self, stream: Stream, problem: Problem, *, thinned: bool) -> None:
         n_arms, size = problem.n_arms, stream.size
         n_pairs = n_arms * size
-        self._stream, self._shape, self._problem = stream, (n_arms, size), problem
+        self._stream = stream
+        self._shape = (n_arms, size)
+        self._problem = problem
         self.thinned = thinned and (problem.absent is None or isinstance(problem.absent, GrowingArms))
-        self._scratch, self._sample = np.empty((2, n_pairs)), np.empty((2, n_pairs))
+        self._scratch = np.empty((2, n_pairs))
+        self._sample = np.empty((2, n_pairs))
         self._full = np.array([np.tile(np.arange(size), n_arms), np.repeat(np.arange(n_arms), size)])
         leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
         pairs = leader, self._full, np.empty_like(self._full)
         of_lanes = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
         self._room = (*pairs, *of_lanes, self._scratch, self._sample)  # in the order of `race`
-        self._action, self.best = np.empty(size, dtype=np.int64), np.empty(size)
+        self._action = np.empty(size, dtype=np.int64)
+        self.best = np.empty(size)
 
     def choose(self, t: int, shapes: FloatArray, mean: FloatArray, log_norm: FloatArray) -> IntArray:
         """Arm of the largest variable.

@@ -70,7 +70,8 @@ def plan_back(a: float, b: float, start: IntArray, second: NDArray[np.int8]) -> 
 @lru_cache(maxsize=1)
 def plan(a: float, b: float, horizon: int) -> Plan:
     """Plan for the whole horizon."""
-    n, i = np.arange(horizon)[:, None], np.arange(horizon + 1)
+    n = np.arange(horizon)[:, None]
+    i = np.arange(horizon + 1)
     sizes = np.where(i <= n, (i + 1) * (n - i + 1), 0)
     start = (sizes.cumsum() - sizes.ravel()).reshape(sizes.shape)
     second = np.zeros(sizes.sum(), np.int8)
@@ -104,7 +105,8 @@ class BayesOptimal(CountingPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if len(self.pulls) == 1:
             return self._action
-        plays, wins = self.pulls.astype(np.int64), self.reward_sum.astype(np.int64)
+        plays = self.pulls.astype(np.int64)
+        wins = self.reward_sum.astype(np.int64)
         played = plays.sum(axis=0)
         if played.max() < len(self._start):
             self._action[:] = self._second[self._start[played, plays[0]] + wins[0] * (plays[1] + 1) + wins[1]]

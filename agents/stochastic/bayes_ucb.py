@@ -94,7 +94,10 @@ def _follow(lead: Lead, b: int, reward: float) -> None:
 
     ``P(X > x)`` for X ~ Beta(a, b) grows by ``change / a`` when a grows by 1, and falls by ``change / b`` when b does.
     """
-    s, n, x, won = lead.total[b] + reward, lead.pulls[b] + 1.0, lead.mark[b], reward == 1.0
+    s = lead.total[b] + reward
+    n = lead.pulls[b] + 1.0
+    x = lead.mark[b]
+    won = reward == 1.0
     share = lead.change[b] / (s if won else n - s)  # a or b of the posterior before this reward
     lead.tail[b] += share if won else -share
     lead.change[b] = (n + 1.0) * share * (x if won else 1.0 - x)
@@ -109,7 +112,8 @@ def _near(total: float, pulls: float, level: float) -> float:
 
 @inline
 def _compare(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
-    a, b = 1.0 + total, 1.0 + pulls - total
+    a = 1.0 + total
+    b = 1.0 + pulls - total
     mark = max(mark, far_from_mean(a, b))
     log_tail, hazard, error = far_beta_tail(mark, a, b)
     return mark, -log_tail, error, 1.0 / hazard if error < _ERROR else np.nan, exp(log_tail)
@@ -123,15 +127,19 @@ def _index_of(total: float, pulls: float, level: float) -> tuple[float, float, f
 
 @inline
 def _begin_lead(lead: Lead, b: int, tail: float, error: float, slope: float) -> None:
-    lead.tail[b], lead.doubt[b] = tail * (1.0 - error), 2.0 * tail * error
+    lead.tail[b] = tail * (1.0 - error)
+    lead.doubt[b] = 2.0 * tail * error
     lead.change[b] = tail / slope * lead.mark[b] * (1.0 - lead.mark[b])
 
 
 @inline
 def _end_lead(lead: Lead, b: int, level: float) -> tuple[float, float]:
     """The tangent is ``mark + (log(tail) + level) * tail / density``; each term takes the tail that makes it larger."""
-    x, least, most = lead.mark[b], lead.tail[b] - _ROUNDING, lead.tail[b] + lead.doubt[b] + _ROUNDING
-    log_tail, per_density = log_above(most, exp(-level)) - level + _FACTOR, x * (1.0 - x) / lead.change[b]
+    x = lead.mark[b]
+    least = lead.tail[b] - _ROUNDING
+    most = lead.tail[b] + lead.doubt[b] + _ROUNDING
+    log_tail = log_above(most, exp(-level)) - level + _FACTOR
+    per_density = x * (1.0 - x) / lead.change[b]
     return x + log_tail * (least if log_tail < 0.0 else most) * per_density, most * per_density
 
 
@@ -168,7 +176,8 @@ class BayesUCB(IndexPolicy):
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1
         self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
-        self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
+        self.known = nothing_known(*self.mean.shape)
+        self._leaders = Leaders(Lead, *self.mean.shape)
         if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
             self._needs_every_index = False
 

@@ -55,7 +55,8 @@ class Softmax(IndexPolicy):
         if temperature == _TEMPERATURE:
             warn_of_unknown_scale(problem, self, "pass another temperature=")
         super().__init__(problem, streams)
-        self._stream, self._width = streams.agent, np.full_like(self.mean, temperature)
+        self._stream = streams.agent
+        self._width = np.full_like(self.mean, temperature)
 
     def index(self, t: int, out: FloatArray) -> None:
         perturb(self.mean, self._width, self._stream.exponentials(t, self.mean.shape[0]), out)
@@ -71,7 +72,8 @@ class BoltzmannGumbel(IndexPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None) -> None:
         super().__init__(problem, streams)
-        self._stream, self._scale = streams.agent, noise_scale(problem, scale)[:, None]
+        self._stream = streams.agent
+        self._scale = noise_scale(problem, scale)[:, None]
 
     def index(self, t: int, out: FloatArray) -> None:
         width = self._scale / np.sqrt(np.maximum(self.pulls, 1.0))

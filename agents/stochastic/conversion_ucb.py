@@ -100,7 +100,10 @@ class ConversionUCB(ScorePolicy):
         shape = (problem.n_arms, streams.size)
         self._decay = math.exp(-1.0 / mean_delay) if mean_delay > 0 else 0.0
         self._rest = 0.0 if window is None else self._decay ** (window + 1)
-        self.plays, self.hidden, self.closed, self.won = zeros(shape), zeros(shape), zeros(shape), zeros(shape)
+        self.plays = zeros(shape)
+        self.hidden = zeros(shape)
+        self.closed = zeros(shape)
+        self.won = zeros(shape)
         self.last = np.full((1 if window is None else window + 1, streams.size), -1)
         self._none = np.full(streams.size, -1) if window is None else None
         self._index = empty(shape)

@@ -68,7 +68,8 @@ def learn(
     """Multiply all sums by gamma for each round since the ``latest`` reward (B,), then count those of round t."""
     factor = np.ones(rounds.size)
     for i in range(action.size):
-        b, since = lane_of(i, lanes), 1.0
+        b = lane_of(i, lanes)
+        since = 1.0
         for _ in range(latest[b], t):
             since *= gamma
         latest[b] = t
@@ -79,7 +80,8 @@ def learn(
             total[k, b] *= factor[b]
             weight[k, b] *= factor[b]
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         total[a, b] += reward[i]
         weight[a, b] += 1.0
 
@@ -115,7 +117,8 @@ class DUCB(IndexPolicy):
     ) -> None:
         check_positive("xi", xi, "0.6 is the usual choice")
         super().__init__(problem, streams, tie)
-        self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
+        self.xi = xi
+        self.scale = twice_sub_gaussian(problem, scale)
         self.gamma = discount_factor(problem, changes, gamma)
         self.total = np.zeros_like(self.mean)
         self.rounds = np.zeros(streams.size)  # discounted number of rounds, the n above

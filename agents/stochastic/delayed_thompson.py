@@ -51,11 +51,14 @@ class DelayedThompson(IndexPolicy):
         check_prior(a, b, least=0.01)
         need_unit_interval(problem)
         super().__init__(problem, streams)
-        self.a, self.b, self._stream = a, b, streams.agent
+        self.a = a
+        self.b = b
+        self._stream = streams.agent
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        won, plays = self.a + self.reward_sum, self.a + self.b + self.pulls
+        won = self.a + self.reward_sum
+        plays = self.a + self.b + self.pulls
         grown = 1.0 + self.outstanding.plays / plays
         return self.largest(t, self._stream.betas(t, won * grown, (plays - won) * grown))
 

@@ -42,7 +42,8 @@ __all__ = ["DelayedUCB", "Outstanding"]
 def take_out(plays: FloatArray, older: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Take out plays whose reward has arrived, the older ones first."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         plays[a, b] = max(plays[a, b] - 1.0, 0.0)
         older[a, b] = max(older[a, b] - 1.0, 0.0)
 
@@ -63,7 +64,9 @@ class Outstanding:
 
     def __init__(self, shape: tuple[int, ...], longest_delay: int | None) -> None:
         check_at_least("longest_delay", longest_delay, 1, "it counts rounds; leave it out for no limit")
-        self.plays, self.older, self._longest = zeros(shape), zeros(shape), longest_delay
+        self.plays = zeros(shape)
+        self.older = zeros(shape)
+        self._longest = longest_delay
 
     def played(self, t: int, action: IntArray) -> None:
         """Count the plays of round t."""
@@ -114,7 +117,8 @@ class DelayedUCB(IndexPolicy):
     ) -> None:
         check_positive("c", c, "with c <= 0 UCB never explores")
         super().__init__(problem, streams, tie)
-        self.c, self.scale = c, reward_scale(problem, scale, self)
+        self.c = c
+        self.scale = reward_scale(problem, scale, self)
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
         self._unplayed = 0  # the index itself puts them first
 

@@ -66,9 +66,13 @@ class DiscountedThompson(ScorePolicy):
         need_unit_interval(problem)
         self.gamma = discount_factor(problem, changes, gamma)
         super().__init__(problem, streams)
-        self.a, self.b, self._stream = a, b, streams.agent
-        self.reward_sum, self.pulls = zeros((problem.n_arms, streams.size)), zeros((problem.n_arms, streams.size))
-        self.rounds, self.latest = zeros(streams.size), zeros(streams.size, np.int64)
+        self.a = a
+        self.b = b
+        self._stream = streams.agent
+        self.reward_sum = zeros((problem.n_arms, streams.size))
+        self.pulls = zeros((problem.n_arms, streams.size))
+        self.rounds = zeros(streams.size)
+        self.latest = zeros(streams.size, np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         sample = self._stream.betas(t, self.a + self.reward_sum, self.b + self.pulls - self.reward_sum)

@@ -78,12 +78,17 @@ class DMED:
 
     def __init__(self, problem: Problem, streams: Streams, *, plus: bool = False) -> None:
         shape = (problem.n_arms, streams.size)
-        self.mean, self.pulls, self.reward_sum = np.zeros(shape), np.zeros(shape), np.zeros(shape)
-        self.waiting, self.following = np.ones(shape), np.zeros(shape)
+        self.mean = np.zeros(shape)
+        self.pulls = np.zeros(shape)
+        self.reward_sum = np.zeros(shape)
+        self.waiting = np.ones(shape)
+        self.following = np.zeros(shape)
         self._plus = 1.0 if plus else 0.0
         self.evidence = Evidence(problem, streams.size)
-        self._against, self.log_pulls = np.empty(shape), np.zeros(shape)
-        self._action, self._best = np.zeros(streams.size, dtype=np.int64), np.empty(streams.size)
+        self._against = np.empty(shape)
+        self.log_pulls = np.zeros(shape)
+        self._action = np.zeros(streams.size, dtype=np.int64)
+        self._best = np.empty(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         argmax(self.waiting, self._action, self._best)  # the lowest arm that waits

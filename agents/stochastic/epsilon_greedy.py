@@ -51,7 +51,8 @@ def track(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Move the estimate of the arm that was played towards its reward; all the way, if it has no value yet."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         step = step_size if has_initial or pulls[a, b] > 0.0 else 1.0
         estimate[a, b] += step * (reward[i] - estimate[a, b])
         pulls[a, b] += 1.0
@@ -98,9 +99,11 @@ class EpsilonGreedy(IndexPolicy):
         if initial is not None and not np.isfinite(initial):
             raise ValueError(f"initial must be finite, got {initial}: leave it out to try each arm first")
         super().__init__(problem, streams, tie)
-        self._step_size, self._has_initial = step_size, initial is not None
+        self._step_size = step_size
+        self._has_initial = initial is not None
         if initial is not None:
-            self.mean[:], self._unplayed = initial, 0
+            self.mean[:] = initial
+            self._unplayed = 0
         self._fixed = epsilon
         self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None
         self._stream = streams.agent

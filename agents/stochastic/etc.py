@@ -94,7 +94,9 @@ class ETC(IndexPolicy):
         if not explores.all():
             lanes = np.arange(action.size) if lanes is None else lanes
             wanted = explores[lanes]
-            action, reward, lanes = action[wanted], reward[wanted], lanes[wanted]
+            action = action[wanted]
+            reward = reward[wanted]
+            lanes = lanes[wanted]
         super().learn_each(t, action, reward, lanes)
 
 

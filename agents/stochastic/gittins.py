@@ -98,7 +98,8 @@ class Gittins(CountingPolicy):
     ) -> None:
         check_within("discount", discount, "[0.5, 0.999]")
         super().__init__(problem, streams, a, b)
-        self._prior, self._table = (a, b), indices(a, b, discount)
+        self._prior = (a, b)
+        self._table = indices(a, b, discount)
         self._unplayed = 0  # arms that were never played have an index, too
 
     def index(self, t: int, out: FloatArray) -> None:

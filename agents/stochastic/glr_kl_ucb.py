@@ -92,9 +92,11 @@ def choose(
 
     ``action``, (B,), holds the arms of the last round. Their indices changed, but mostly are the largest still.
     """
-    known, oldest = Known(*known), allowed(t, weight, extra)
+    known = Known(*known)
+    oldest = allowed(t, weight, extra)
     for b in range(action.size):
-        leader, largest = unsigned(action[b]), 0.0
+        leader = unsigned(action[b])
+        largest = 0.0
         for k in range(bound.size):
             budget = allowed(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
             bound[k] = known.anchor[b, k] + known.slope[b, k] * budget
@@ -109,13 +111,19 @@ def choose(
             a, second = top_two(bound)
             if known.least[b, a] > second + MARGIN or known.least[b, a] == bound[a]:
                 break
-            p, n, budget = mean[a, b], pulls[a, b], allowed(t - forgotten[a, b], weight, extra)
+            p = mean[a, b]
+            n = pulls[a, b]
+            budget = allowed(t - forgotten[a, b], weight, extra)
             q = kl_ucb_index(p, n, budget)
             slope = q * (1.0 - q) / (n * (q - p)) if q > p else HUGE
-            anchor, since = q - slope * budget + MARGIN, forgotten[a, b]
+            anchor = q - slope * budget + MARGIN
+            since = forgotten[a, b]
             for k in range(bound.size):  # all with this record: often many, where there are many arms
                 if k == a or (pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == since):  # p may be NaN
-                    bound[k], known.least[b, k], known.anchor[b, k], known.slope[b, k] = q, q, anchor, slope
+                    bound[k] = q
+                    known.least[b, k] = q
+                    known.anchor[b, k] = anchor
+                    known.slope[b, k] = slope
         action[b] = a
 
 
@@ -128,7 +136,8 @@ def has_changed(sums: FloatArray, step: int, a: int, b: int, total: float, n: fl
         s = float((j + 1) * step)
         if s >= n or spread <= 0.0:
             break
-        first, rest = sums[a, unsigned(j), b], total - sums[a, unsigned(j), b]
+        first = sums[a, unsigned(j), b]
+        rest = total - sums[a, unsigned(j), b]
         gap = first * n - total * s
         if gap * gap < threshold * spread * s * (n - s):  # kl(p, q) <= (p - q)^2 / (q (1 - q)) spares the logarithms
             continue
@@ -145,9 +154,12 @@ def learn(
     lanes: IntArray | None,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Absorb rewards, and forget arms that have changed, or all arms ``everywhere``; return how often."""
-    known, n_splits, restarts = Known(*known), sums.shape[1], 0
+    known = Known(*known)
+    n_splits = sums.shape[1]
+    restarts = 0
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         forget(known, a, b)
         n = int(pulls[a, b])
@@ -158,8 +170,11 @@ def learn(
             restarts += 1
             for k in range(mean.shape[0]):
                 if everywhere or unsigned(k) == a:
-                    mean[k, b], pulls[k, b], reward_sum[k, b] = 0.0, 0.0, 0.0
-                    forgotten[k, b], step[k, b] = t, every
+                    mean[k, b] = 0.0
+                    pulls[k, b] = 0.0
+                    reward_sum[k, b] = 0.0
+                    forgotten[k, b] = t
+                    step[k, b] = every
                     start_anew(known, k, b)
         elif n % step[a, b] == 0:
             sums[a, unsigned(n // step[a, b] - 1), b] = reward_sum[a, b]
@@ -214,7 +229,8 @@ class GLRKLUCB(IndexPolicy):
         check_at_least("changes", changes, 1, "for a stationary problem, use kl_ucb")
         check_at_least("every", every, 1, "it counts rewards")
         super().__init__(problem, streams, tie)
-        n, horizon = problem.n_arms, problem.horizon or 1
+        n = problem.n_arms
+        horizon = problem.horizon or 1
         alarms = changes if restart == "all" else n * changes
         delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
         usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
@@ -222,12 +238,15 @@ class GLRKLUCB(IndexPolicy):
         check_within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
         check_within("exploration", share, "[0, 1]", "it is a share of the rounds")
         self._weights = _BUDGETS[budget]
-        self.log_delta, self.every, self.everywhere = math.log(delta), every, restart == "all"
+        self.log_delta = math.log(delta)
+        self.every = every
+        self.everywhere = restart == "all"
         self.period = math.floor(n / share) if share > 0.0 else math.inf
         self.forgotten = np.zeros((n, streams.size), dtype=np.int64)
         self.sums = np.zeros((n, _SPLITS, streams.size))
         self.step = np.full((n, streams.size), every)
-        self.known, self._bound = nothing_known(n, streams.size), np.empty(n)
+        self.known = nothing_known(n, streams.size)
+        self._bound = np.empty(n)
 
     @property
     def _by_lane(self) -> Unnamed:

@@ -33,8 +33,11 @@ def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
     ``root`` (K, K, B) is a square root of the covariance, and ``noise`` (K,) the standard deviation of a reward.
     """
     n_arms = out.shape[0]
-    means, height, slope = np.empty(n_arms), np.empty(n_arms), np.empty(n_arms)
-    keep, start = np.empty(n_arms, np.int64), np.empty(n_arms)
+    means = np.empty(n_arms)
+    height = np.empty(n_arms)
+    slope = np.empty(n_arms)
+    keep = np.empty(n_arms, np.int64)
+    start = np.empty(n_arms)
     for b in range(out.shape[1]):
         for k in range(n_arms):
             means[k] = out[k, b]
@@ -46,7 +49,8 @@ def write_rises(root: FloatArray, noise: FloatArray, out: FloatArray) -> None:
                 covariance = 0.0
                 for j in range(n_arms):
                     covariance += root[i, j, b] * root[k, j, b]
-                height[i], slope[i] = means[i], covariance / np.sqrt(total)
+                height[i] = means[i]
+                slope[i] = covariance / np.sqrt(total)
             out[k, b] = rise(height, slope, keep, start)
 
 

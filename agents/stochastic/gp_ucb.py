@@ -59,7 +59,9 @@ def absorb(
     ``noise`` (K,) is the standard deviation of one reward of each arm.
     """
     n_arms = mean.shape[0]
-    phi, gain, total = np.empty(mean.shape), np.zeros(mean.shape), np.empty(action.size)
+    phi = np.empty(mean.shape)
+    gain = np.zeros(mean.shape)
+    total = np.empty(action.size)
     for b in range(action.size):
         a = unsigned(action[b])
         total[b] = noise[a] * noise[a]
@@ -72,7 +74,8 @@ def absorb(
                 gain[k, b] += root[k, j, b] * phi[j, b]
     for b in range(action.size):
         a = unsigned(action[b])
-        s, error = total[b], reward[b] - mean[a, b]
+        s = total[b]
+        error = reward[b] - mean[a, b]
         weight = 1.0 / s if seen[b] and s > 0.0 else 0.0
         for k in range(n_arms):
             mean[k, b] += weight * gain[k, b] * error if weight > 0.0 else 0.0
@@ -153,7 +156,10 @@ class SmoothPolicy(ScorePolicy):
                 "and spread= (the standard deviation of the means)"
             )
         if center is None and spread is None and (noise := NoiseLevel(problem, scale, size)).learnt:
-            self.noise, center, spread, scale = noise, 0.0, 1.0, 1.0
+            self.noise = noise
+            center = 0.0
+            spread = 1.0
+            scale = 1.0
         low, high = problem.reward_range or (0.0, 0.0)
         center = 0.5 * (low + high) if center is None else center
         spread = 0.5 * (high - low) if spread is None else spread
@@ -233,7 +239,8 @@ class GPUCB(SmoothPolicy):
         check_at_least("c", c, 0)
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         super().__init__(problem, streams, **shared)
-        self.c, self.delta = c, delta
+        self.c = c
+        self.delta = delta
 
     def score(self, t: int, out: FloatArray) -> None:
         beta = 2.0 * log(self._problem.n_arms * t * t * math.pi**2 / (6.0 * self.delta))

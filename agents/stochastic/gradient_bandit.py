@@ -58,9 +58,11 @@ class GradientBandit(DrawnArm):
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1, baseline: bool = True) -> None:
         check_positive("rate", rate)
         super().__init__(problem, streams)
-        self.rate, self._centred = rate, baseline
+        self.rate = rate
+        self._centred = baseline
         self.cost = np.zeros((problem.n_arms, streams.size))  # minus the preferences
-        self.baseline, self.count = np.zeros(streams.size), np.zeros(streams.size)
+        self.baseline = np.zeros(streams.size)
+        self.count = np.zeros(streams.size)
 
     def distribution(self, t: int) -> None:
         exponential_weights(self.cost, 1.0, 0.0, self.p)

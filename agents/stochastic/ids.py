@@ -40,11 +40,13 @@ class IDS(CountingPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0) -> None:
         super().__init__(problem, streams, a, b)
-        self._prior, self._precision = np.array([a, b])[:, None, None], np.eye(problem.n_arms)
+        self._prior = np.array([a, b])[:, None, None]
+        self._precision = np.eye(problem.n_arms)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         shapes = self._prior + np.stack([self.reward_sum, self.pulls - self.reward_sum])
-        mean, total = shapes[0] / shapes.sum(axis=0), shapes.sum(axis=0)
+        mean = shapes[0] / shapes.sum(axis=0)
+        total = shapes.sum(axis=0)
         width = np.sqrt(mean * (1.0 - mean) / (total + 1.0))
         directed(mean, width, shapes, self._precision, self._stream.uniform(t), self._action)
         return self._action

@@ -43,7 +43,8 @@ def negate_sum(evidence: FloatArray, log_pulls: FloatArray) -> None:
 def refresh_log(log_pulls: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Recompute log(pulls) for the arm that was played."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         log_pulls[a, b] = log(pulls[a, b])
 
 

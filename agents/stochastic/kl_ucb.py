@@ -57,7 +57,8 @@ def common_budget(t: int, c: float) -> float:
 @inline
 def near_kl_ucb_index(mean: float, target: float) -> float:
     """About the largest q with ``kl(mean, q) <= target``: the first terms of a series in ``sqrt(target)``."""
-    rest, bend = 1.0 - mean, (1.0 + mean) / 3.0
+    rest = 1.0 - mean
+    bend = (1.0 + mean) / 3.0
     q: float = mean + (rest - mean) * target / 1.5 + np.sqrt((2.0 * mean * rest + bend * bend * target) * target)
     if q > 0.5 * (1.0 + mean):
         ceiling = 1.0 - exp((negative_entropy(mean) - target) / rest)  # -(1 - p) log(1 - q) alone uses up the budget
@@ -71,8 +72,10 @@ def kl_ucb_index(mean: float, pulls: float, budget: float) -> float:
 
     Halley's method from `near_kl_ucb_index`.
     """
-    target, rest = (budget if budget > 0.0 else 0.0) / pulls, 1.0 - mean
-    variance, q = mean * rest, near_kl_ucb_index(mean, target)
+    target = (budget if budget > 0.0 else 0.0) / pulls
+    rest = 1.0 - mean
+    variance = mean * rest
+    q = near_kl_ucb_index(mean, target)
     per_mean, per_rest = 1.0 / mean, 1.0 / rest
     for _ in range(_STEPS):
         q = q if q < _TOP else _TOP
@@ -136,10 +139,15 @@ def _follow(lead: Lead, b: int, won: float) -> None:
     success it grows by at most ``log((s + 1/2) / (n' m))``, where n' is the harmonic mean of n and n + 1: the integral
     of log x over one unit is at most the logarithm of the middle, and at least the mean of those of the ends.
     """
-    s, n, mark, rest, lost = lead.total[b], lead.pulls[b], lead.mark[b], 1.0 - lead.mark[b], 1.0 - won
+    s = lead.total[b]
+    n = lead.pulls[b]
+    mark = lead.mark[b]
+    rest = 1.0 - lead.mark[b]
+    lost = 1.0 - won
     ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
     lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * rest)
-    lead.total[b], lead.pulls[b] = s + won, n + 1.0
+    lead.total[b] = s + won
+    lead.pulls[b] = n + 1.0
 
 
 @inline
@@ -181,7 +189,10 @@ def deviance_below(x: float, y: float) -> float:
 @inline
 def _end_lead(lead: Lead, b: int, base: float) -> tuple[float, float]:
     """The tangent at the mark, or a little more."""
-    s, n, mark, offset = lead.total[b], lead.pulls[b], lead.mark[b], lead.offset[b]
+    s = lead.total[b]
+    n = lead.pulls[b]
+    mark = lead.mark[b]
+    offset = lead.offset[b]
     information = deviance_below(s, n * mark) + deviance_below(n - s, n * (1.0 - mark)) - n * MARGIN
     slope = mark * (1.0 - mark) / (n * mark - s)
     return mark + (offset - information) * slope, slope if base + offset > 0.0 else np.nan
@@ -224,7 +235,8 @@ class KLUCB(IndexPolicy):
         self._family = family_of(problem)
         self.sd = None if self._family else noise_or_unit_interval(problem)
         self.offset = np.zeros_like(self.mean)  # what the budget of an arm has beyond the common part
-        self.known, self._leaders = nothing_known(*self.mean.shape), Leaders(Lead, *self.mean.shape)
+        self.known = nothing_known(*self.mean.shape)
+        self._leaders = Leaders(Lead, *self.mean.shape)
         if self._family:
             self._needs_every_index = True
         elif self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
@@ -275,7 +287,8 @@ class KLUCB(IndexPolicy):
 def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
     """Offset of KL-UCB+: ``-log(pulls)`` on the arm that was played."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         offset[a, b] = -log(pulls[a, b])
 
 
@@ -310,7 +323,8 @@ def plus_plus_offset(
 ) -> None:
     """Offset of KL-UCB++ on the arm that was played; -HUGE stands for a budget of 0."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         budget = plus_plus_budget(share, pulls[a, b])
         offset[a, b] = budget if budget > 0.0 else -HUGE
 

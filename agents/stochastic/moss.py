@@ -57,7 +57,8 @@ def anytime_absorb(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Absorb the reward, and recompute 1 / pulls and log(K pulls) of the arm that was played."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         rate[a, b] = 1.0 / pulls[a, b]
         log_share[a, b] = log(pulls.shape[0] * pulls[a, b])
@@ -76,7 +77,8 @@ def horizon_absorb(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Absorb the reward, and recompute the index of the arm that was played; share is T / K."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
         rate = 1.0 / pulls[a, b]
         indices[a, b] = mean[a, b] + moss_bonus(log(share * rate), rate, scale[a])

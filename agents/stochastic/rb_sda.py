@@ -53,15 +53,18 @@ def _duel(
     for k in range(1, len(pulls)):
         if pulls[k, b] > pulls[leader, b] or (pulls[k, b] == pulls[leader, b] and total[k, b] > total[leader, b]):
             leader = k
-    least, challenged = np.sqrt(log(phase)) if forced else 0.0, False
+    least = np.sqrt(log(phase)) if forced else 0.0
+    challenged = False
     for k in range(len(pulls)):
         n = pulls[k, b]
         if n < pulls[leader, b]:
             start = int(uniform_at(key, b, phase, k) * (pulls[leader, b] - n + 1))
-            before, after = _sum_of(start, sums, pages, leader, b), _sum_of(start + n, sums, pages, leader, b)
+            before = _sum_of(start, sums, pages, leader, b)
+            after = _sum_of(start + n, sums, pages, leader, b)
             rounding = 1e-15 * n * (abs(before) + abs(after))  # so that equal rewards tie
             if n < least or total[k, b] >= after - before - rounding:
-                waiting[k, b], challenged = 1.0, True
+                waiting[k, b] = 1.0
+                challenged = True
     waiting[leader, b] = 0.0 if challenged else 1.0
 
 
@@ -81,7 +84,8 @@ def _learn(
                 return i
             pages[page, a, b] = used[b]
             used[b] += n
-        pulls[a, b], waiting[a, b] = n, 0.0
+        pulls[a, b] = n
+        waiting[a, b] = 0.0
         total[a, b] += reward[i]
         sums[pages[page, a, b] + n - (1 << page), b] = total[a, b]
         left = 0.0
@@ -112,12 +116,20 @@ class RBSDA:
     remembers = ()
 
     def __init__(self, problem: Problem, streams: Streams, *, forced: bool = True) -> None:
-        shape, size = (problem.n_arms, streams.size), streams.size
-        self.pulls, self.reward_sum = zeros(shape, np.int64), zeros(shape)
-        self.sums, self.pages, self.used = zeros((64, size)), zeros((32, *shape), np.int64), zeros(size, np.int64)
-        self.waiting, self.phase = np.ones(shape), np.ones(size, dtype=np.int64)
-        self._stream, self._forced, self._lanes = streams.agent, forced, np.arange(size)
-        self._action, self._best = zeros(size, np.int64), zeros(size)
+        shape = (problem.n_arms, streams.size)
+        size = streams.size
+        self.pulls = zeros(shape, np.int64)
+        self.reward_sum = zeros(shape)
+        self.sums = zeros((64, size))
+        self.pages = zeros((32, *shape), np.int64)
+        self.used = zeros(size, np.int64)
+        self.waiting = np.ones(shape)
+        self.phase = np.ones(size, dtype=np.int64)
+        self._stream = streams.agent
+        self._forced = forced
+        self._lanes = np.arange(size)
+        self._action = zeros(size, np.int64)
+        self._best = zeros(size)
 
     @staticmethod
     def state_size(problem: Problem) -> int:

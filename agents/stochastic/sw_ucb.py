@@ -58,7 +58,8 @@ def learn(
     """
     rows = arms.shape[0]
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         first, n = oldest[b], held[b]
         while n == rows or (n > 0 and rounds[unsigned(first), b] <= t - window):
             old = unsigned(arms[unsigned(first), b])
@@ -68,8 +69,11 @@ def learn(
             first = first + 1 if first + 1 < rows else 0
             n -= 1
         free = unsigned(first + n if first + n < rows else first + n - rows)
-        arms[free, b], rewards[free, b], rounds[free, b] = action[i], reward[i], t
-        oldest[b], held[b] = first, n + 1
+        arms[free, b] = action[i]
+        rewards[free, b] = reward[i]
+        rounds[free, b] = t
+        oldest[b] = first
+        held[b] = n + 1
         add_reward(mean, pulls, total, a, b, reward[i])
 
 
@@ -110,7 +114,8 @@ class SWUCB(FormulaPolicy):
         check_at_least("window", window, 2, "leave it out for 2 sqrt(T log(T) / changes)")
         check_at_least("changes", changes, 1, "for a stationary problem, use ucb1")
         check_positive("xi", xi, "0.6 is the usual choice")
-        self.xi, self.scale = xi, twice_sub_gaussian(problem, scale)
+        self.xi = xi
+        self.scale = twice_sub_gaussian(problem, scale)
         self.window = window_length(problem, changes) if window is None else window
         super().__init__(problem, streams, tie, {"xi": float(xi), "window": float(self.window)})
         self._scale = self.scale

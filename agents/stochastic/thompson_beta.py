@@ -61,7 +61,8 @@ def absorb(
 ) -> None:
     """Count a success or a failure of the arm that was played: B(a + 1, b) = B(a, b) a / (a + b)."""
     for i in range(action.size):
-        k, b = unsigned(action[i]), lane_of(i, lanes)
+        k = unsigned(action[i])
+        b = lane_of(i, lanes)
         total = shapes[0, k, b] + shapes[1, k, b]
         ratio[i] = (shapes[0, k, b] if success[i] > 0.0 else shapes[1, k, b]) / total
         shapes[0, k, b] += success[i]
@@ -122,7 +123,8 @@ class ThompsonBeta:
         need_unit_interval(problem)
         shape = (problem.n_arms, streams.size)
         self.shapes = np.empty((2, *shape))
-        self.shapes[0], self.shapes[1] = a, b
+        self.shapes[0] = a
+        self.shapes[1] = b
         self.mean = np.full(shape, a / (a + b))
         self.log_norm = np.full(shape, log_beta(a, b))
         self._stream = streams.agent
@@ -132,7 +134,8 @@ class ThompsonBeta:
 
     def _admit(self, prior: tuple[float, ...], absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
         for values, never, first in zip((*self.shapes, self.mean, self.log_norm), NEVER_WINS, prior, strict=True):
-            values[absent], values[added] = never, first
+            values[absent] = never
+            values[added] = first
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self._race.choose(t, self.shapes, self.mean, self.log_norm)
@@ -148,6 +151,7 @@ class ThompsonBeta:
     def round_kernels(self, last: int) -> RoundKernels | None:
         if not self._race.thinned:
             return None
-        posteriors, size = (self.shapes, self.mean, self.log_norm), self._stream.size
+        posteriors = (self.shapes, self.mean, self.log_norm)
+        size = self._stream.size
         learn = partial(draw_and_absorb, self._stream.key, *posteriors, np.empty(size))
         return RoundKernels(self._race.as_kernel(*posteriors), learn, np.empty(size, dtype=np.int64))

@@ -62,7 +62,8 @@ def absorb(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Update the running mean, the pulls and the posterior's width of the arm that was played."""
     for i in range(action.size):
-        a, b = unsigned(action[i]), lane_of(i, lanes)
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
         n = pulls[a, b] + 1.0
         pulls[a, b] = n
         mean[a, b] += (reward[i] - mean[a, b]) / n
@@ -93,9 +94,11 @@ class ThompsonGaussian:
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None) -> None:
         shape = (problem.n_arms, streams.size)
         self.scale = noise_scale(problem, scale)
-        self.mean, self.pulls = zeros(shape), zeros(shape)
+        self.mean = zeros(shape)
+        self.pulls = zeros(shape)
         self.width = full(shape, HUGE)
-        self._key, self._absent = streams.agent.key, problem.absent
+        self._key = streams.agent.key
+        self._absent = problem.absent
         self._normals = empty((2, streams.size))
         self._action = empty(streams.size, np.int64)
         self._best = empty(streams.size)
@@ -104,7 +107,8 @@ class ThompsonGaussian:
         mean, width = self.mean, self.width
         if self._absent is not None:
             absent = self._absent(t)
-            mean, width = np.where(absent, -np.inf, mean), np.where(absent, 0.0, width)
+            mean = np.where(absent, -np.inf, mean)
+            width = np.where(absent, 0.0, width)
         choose(self._key, mean, width, self._normals, self._best, t, self._action)
         return self._action
 

@@ -36,11 +36,13 @@ class ThompsonJeffreys(IndexPolicy):
         if (family := family_of(problem)) is None:
             raise unsuitable(problem, "exponential, gamma, Poisson or Pareto rewards")
         super().__init__(problem, streams)
-        self._family, self._stream = family, streams.agent
+        self._family = family
+        self._stream = streams.agent
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write a sample of every arm's posterior."""
-        n, shape = np.maximum(self.pulls, 1.0), self._family.shape
+        n = np.maximum(self.pulls, 1.0)
+        shape = self._family.shape
         # beyond a shape of 1e12, the largest that can be drawn, a posterior is as wide as there: a millionth
         shapes = np.clip(n * shape if shape else self.reward_sum + 0.5, 0.01, None)
         drawn = np.minimum(shapes, 1e12)

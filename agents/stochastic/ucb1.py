@@ -59,7 +59,9 @@ def choose(
         best[b] = mean[0, b] + factor0 * width[0, b]
         action[b] = 0
     for k in range(1, by_three, 3):
-        factor0, factor1, factor2 = factor * scale[k], factor * scale[k + 1], factor * scale[k + 2]
+        factor0 = factor * scale[k]
+        factor1 = factor * scale[k + 1]
+        factor2 = factor * scale[k + 2]
         for b in range(action.size):
             leader, arm = best[b], action[b]
             index = mean[k, b] + factor0 * width[k, b]
@@ -105,8 +107,11 @@ def absorb(
     """Update sum, pulls, mean and width of the arm that was played; ``inverse_roots[n]`` is 1 / sqrt(n)."""
     for i in range(action.size):
         j = unsigned(action[i]) * unsigned(mean.shape[1]) + lane_of(i, lanes)  # one product for four arrays
-        n, total = pulls.flat[j] + 1.0, reward_sum.flat[j] + reward[i]
-        pulls.flat[j], reward_sum.flat[j], mean.flat[j] = n, total, total / n
+        n = pulls.flat[j] + 1.0
+        total = reward_sum.flat[j] + reward[i]
+        pulls.flat[j] = n
+        reward_sum.flat[j] = total
+        mean.flat[j] = total / n
         width.flat[j] = inverse_roots[unsigned(int(n))] if n < inverse_roots.size else 1.0 / np.sqrt(n)
 
 
@@ -131,7 +136,8 @@ class UCB1(IndexPolicy):
     ) -> None:
         check_positive("c", c, "with c <= 0 UCB1 never explores")
         super().__init__(problem, streams, tie)
-        self.c, self.scale = c, reward_scale(problem, scale, self)
+        self.c = c
+        self.scale = reward_scale(problem, scale, self)
         self.width = zeros(self.mean.shape)  # 1 / sqrt(pulls), renewed only where an arm was played
         self._inverse_roots = inverse_roots(1024)
 

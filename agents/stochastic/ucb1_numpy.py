@@ -38,9 +38,11 @@ class UCB1NumPy:
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 2.0, scale: float | None = None) -> None:
         if not 0 < c < math.inf:
             raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 UCB1 never explores")
-        self.c, self.scale = c, reward_scale(problem, scale, self)
+        self.c = c
+        self.scale = reward_scale(problem, scale, self)
         shape = (problem.n_arms, streams.size)
-        self.pulls, self.reward_sum = np.zeros(shape), np.zeros(shape)
+        self.pulls = np.zeros(shape)
+        self.reward_sum = np.zeros(shape)
         self.mean = np.full(shape, np.inf)  # an arm that was never played comes first
         self.width = np.zeros(shape)  # 1 / sqrt(pulls)
         self.lane = np.arange(streams.size)

@@ -36,7 +36,8 @@ class UCBTuned(FormulaPolicy):
     @staticmethod
     def formula(mean: float, pulls: float, square_sum: float, t: float) -> float:
         variance = max(square_sum / pulls - mean * mean, 0.0)
-        root, width = math.sqrt(log(t)), 1.0 / math.sqrt(pulls)
+        root = math.sqrt(log(t))
+        width = 1.0 / math.sqrt(pulls)
         return mean + root * width * math.sqrt(min(0.25, variance + math.sqrt(2.0) * root * width))
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:

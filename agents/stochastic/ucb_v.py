@@ -41,7 +41,8 @@ class UCBV(FormulaPolicy):
 
     @staticmethod
     def formula(mean: float, pulls: float, square_sum: float, t: float, *, zeta: float, bias: float) -> float:
-        variance, rate = max(square_sum / pulls - mean * mean, 0.0), 1.0 / pulls
+        variance = max(square_sum / pulls - mean * mean, 0.0)
+        rate = 1.0 / pulls
         return mean + math.sqrt(2.0 * zeta * log(t)) * math.sqrt(variance * rate) + bias * log(t) * rate
 
     def __init__(

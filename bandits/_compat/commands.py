@@ -28,9 +28,14 @@ _FIELDS = {
     for group in (Display, Execution, Stopping)
     for name, hint in get_type_hints(group, include_extras=True).items()
 }
-Alpha, Margin, MaxReplications = _FIELDS["alpha"], _FIELDS["margin"], _FIELDS["max_replications"]
-GpusPerJob, RayAddress, TaskTimeout = _FIELDS["gpus_per_job"], _FIELDS["ray_address"], _FIELDS["task_timeout"]
-UntilSeparated, WithReport = _FIELDS["until_separated"], _FIELDS["report"]
+Alpha = _FIELDS["alpha"]
+Margin = _FIELDS["margin"]
+MaxReplications = _FIELDS["max_replications"]
+GpusPerJob = _FIELDS["gpus_per_job"]
+RayAddress = _FIELDS["ray_address"]
+TaskTimeout = _FIELDS["task_timeout"]
+UntilSeparated = _FIELDS["until_separated"]
+WithReport = _FIELDS["report"]
 NameOrFile = Annotated[str, Argument(metavar="NAME|FILE.py", parser=path, help="An experiment, or a file with one.")]
 NewFigure = Annotated[Path | None, Option("--out", metavar="FILE", parser=file, help="PNG, SVG or PDF, or a folder.")]
 NewTable = Annotated[Path | None, Option("--out", metavar="FILE", parser=file, help="File to write.")]

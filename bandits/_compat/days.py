@@ -40,13 +40,15 @@ class Days:
         self, groups: tuple[Group, ...], codes: IntArray, visitors: FloatArray, totals: FloatArray
     ) -> tuple[Group, ...] | None:
         """The groups with the means over days that all of them share; None if there is no such day."""
-        seen, sums = self._sums(codes, visitors), self._sums(codes, totals)
+        seen = self._sums(codes, visitors)
+        sums = self._sums(codes, totals)
         common = (seen > 0).all(axis=0)
         if not common.any():
             return None
         seen, sums = seen[:, common], sums[:, common]
         weight = seen.sum(axis=0) / seen.sum()
-        means, sizes = (sums / seen) @ weight, seen.sum(axis=1)
+        means = (sums / seen) @ weight
+        sizes = seen.sum(axis=1)
         spread = np.sqrt(sizes * (1 / seen @ weight**2))  # beside that of as many visitors in one day
         return tuple(
             replace(group, n=int(n), mean=float(mean), sd=group.spread * float(factor))
@@ -55,7 +57,8 @@ class Days:
 
     def _sums(self, codes: IntArray, values: FloatArray) -> FloatArray:
         """The sum of the values of each variant on each day, (K, days)."""
-        dated, days = self.number >= 0, int(self.number.max()) + 1
+        dated = self.number >= 0
+        days = int(self.number.max()) + 1
         cells = codes[dated] * days + self.number[dated]
         length = (int(codes.max()) + 1) * days
         sums: FloatArray = np.bincount(cells, values[dated], minlength=length).reshape(-1, days).astype(np.float64)

@@ -47,7 +47,9 @@ class PoolBackend:
         name: str = "pool",
         crew: IdleWorkers | None = None,
     ) -> None:
-        self.name, self._code, self._crew = name, code, crew
+        self.name = name
+        self._code = code
+        self._crew = crew
         self._gpus = [gpus[i % len(gpus)] if gpus else None for i in range(workers)]
 
     def run(self, next_task: NextTask) -> Iterator[Result]:
@@ -142,4 +144,5 @@ def plays_alike(folder: Any, job: Any, parts: Sequence[Any], apart: Any) -> bool
 
 def shuffled(self: Shuffled, agent: Any, problem: Any, order: IntArray, first: int = 0) -> None:
     Shuffled.__init__(self, agent, problem, Streams(0, order.shape[1], first))
-    self._order, self._back = order, order.argsort(axis=0)
+    self._order = order
+    self._back = order.argsort(axis=0)

@@ -72,8 +72,10 @@ def print_bound(means: Sequence[float], answer: Mapping[str, Any]) -> None:
     solved: Any = InstanceBound.__new__(InstanceBound)
     value, exact = (np.inf if answer[key] is None else answer[key] for key in ("value", "graves_lai"))
     arrays = {key: np.array(answer[key], dtype=float) for key in ("allocation", "dual")}
-    solved.bound, solved.exact = SimpleNamespace(**{**answer, **arrays, "value": value}), SimpleNamespace(value=exact)
-    solved.means, solved.horizon = means, answer.get("horizon")
+    solved.bound = SimpleNamespace(**{**answer, **arrays, "value": value})
+    solved.exact = SimpleNamespace(value=exact)
+    solved.means = means
+    solved.horizon = answer.get("horizon")
     print_parts(solved.parts())
 
 

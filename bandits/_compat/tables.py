@@ -141,7 +141,10 @@ FormerCall = dict[str, str] | str | tuple[str, int, str]
 If a former call may fit today's function, too, a position and the names of the types that it had follow the address.
 """
 
-_ARMS, _GIVEN, _OUTPUT, _PATH = {"arms": "variants"}, {"given": "parameters"}, {"found": "output"}, {"place": "path"}
+_ARMS = {"arms": "variants"}
+_GIVEN = {"given": "parameters"}
+_OUTPUT = {"found": "output"}
+_PATH = {"place": "path"}
 CALLS: dict[
     str, dict[str, FormerCall]
 ] = {  # by the module that offers the function, or defines the class; never a kernel

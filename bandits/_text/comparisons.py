@@ -45,7 +45,9 @@ def pair_line(pair: Mapping[str, Any]) -> str:
 
 def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
     """A row of `Log.verdicts` in plain words."""
-    agent, other, played = verdict["agent"], verdict["other"], whole(verdict["replications"])
+    agent = verdict["agent"]
+    other = verdict["other"]
+    played = whole(verdict["replications"])
     gain = _gain(verdict["gain"], verdict["low"], verdict["high"])
     when = f"{gain} {column} at look {verdict['look']}, {played} paired replications"
     return {
@@ -81,7 +83,9 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
         metric: The metric.
         gain: The fields of `bandits.analysis.statistics.comparison.Gain`.
     """
-    mean, low, high = gain["mean"], gain["low"], gain["high"]
+    mean = gain["mean"]
+    low = gain["low"]
+    high = gain["high"]
     if math.isnan(mean):
         return f"{about} and {other} cannot be compared: {metric} is NaN or infinite in some replications"
     if math.isnan(low):

@@ -10,7 +10,8 @@ __all__ = ["names_in", "split", "tell_apart", "wrapped"]
 
 def split(text: str) -> list[str]:
     """Parts between commas; those inside brackets belong together, as in ``lin_ts(ridge=1, sd=0.5)``."""
-    parts, depth = [""], 0
+    parts = [""]
+    depth = 0
     for letter in text:
         depth += (letter in "([{") - (letter in ")]}")
         if letter == "," and depth <= 0:
@@ -38,7 +39,8 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
     name it stands in the line alone. Labels that would not be told apart so are left as they are.
     """
     taken = [_parts(label) for label in labels]
-    own, shared = [], dict[str, list[str]]()
+    own = []
+    shared: dict[str, list[str]] = {}
     for name, inside in taken:
         alike = [parts for other, parts in taken if other == name]
         common = [part for part in inside if all(part in parts for parts in alike)] if len(alike) > 1 else []
@@ -59,7 +61,8 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
 
 def wrapped(label: str, width: int) -> str:
     """The label on lines of so many letters, broken between its parameters only; a longer one has its own line."""
-    name, inside = label.partition("(")[0], label.partition("(")[2]
+    name = label.partition("(")[0]
+    inside = label.partition("(")[2]
     lines = [f"{name}("] if inside else [""]
     for part in split(inside or name):
         start = "" if not lines[-1] or lines[-1].endswith("(") else ", "

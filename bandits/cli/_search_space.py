@@ -35,7 +35,8 @@ def _as_typed(text: str, n: int) -> list[str]:
         json.loads(text)
     except (ValueError, RecursionError):
         return [word.strip(" '") for word in text[1:-1].split(",")]
-    items, end = list[str](), 0
+    items: list[str] = []
+    end = 0
     while len(items) < n and (between := _BETWEEN.match(text, end)):
         value, end = json.JSONDecoder().raw_decode(text, between.end())
         items.append(value if isinstance(value, str) else text[between.end() : end])

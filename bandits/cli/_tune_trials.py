@@ -37,13 +37,16 @@ def tune_experiment(
     batch: int | None,
 ) -> None:
     """Search among the trials of an experiment, or over ranges of their parameters, and print the result."""
-    settings, found, space = execution.settings(), find_experiment(target), search_space(changes.sweep)[0]
+    settings = execution.settings()
+    found = find_experiment(target)
+    space = search_space(changes.sweep)[0]
     if not isinstance(found, NeuralExperiment):
         raise BadParameter(f"'{found.name}' is not a neural experiment. Compare its agents with run --until-separated")
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
     player = player or agent("tpe" if intervals else "sequential_halving")
     if proposes_trials(player):
-        found, changes = found.replace(replications=1), replace(changes, sweep=[])
+        found = found.replace(replications=1)
+        changes = replace(changes, sweep=[])
     elif intervals:
         raise BadParameter(
             f"{player.label} chooses among finitely many trials, but {intervals[0]} is an interval: list its values, "
@@ -60,14 +63,17 @@ def tune_experiment(
 
 def resume_search(out: str, asked: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
     """Go on with the search that the entry ``tuned`` of a run describes."""
-    declared, player = NeuralExperiment.from_json(asked["declared"]), Spec.from_json("agent", asked["player"])
-    progress, space = partial(display.progress, declared), from_stored(asked["space"])
+    declared = NeuralExperiment.from_json(asked["declared"])
+    player = Spec.from_json("agent", asked["player"])
+    progress = partial(display.progress, declared)
+    space = from_stored(asked["space"])
     tuned = tune(declared, asked["metric"], asked["budget"], player, out, settings, progress, batch, space=space)
     _conclude(tuned, display)
 
 
 def _conclude(tuned: Tuned, display: Display) -> None:
-    log, more = open_log([RunFolder.open(tuned.run.place)]), dict[str, Any]()
+    log = open_log([RunFolder.open(tuned.run.place)])
+    more: dict[str, Any] = {}
     if display.as_json:
         trials = ranking(log)
         more = {

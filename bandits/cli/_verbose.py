@@ -24,7 +24,8 @@ class _Stderr(logging.Handler):
 def _listen(context: Context, verbose: bool) -> bool:
     logger = logging.getLogger("bandits")
     if verbose and not any(isinstance(handler, _Stderr) for handler in logger.handlers):
-        handler, level = _Stderr(), logger.level
+        handler = _Stderr()
+        level = logger.level
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s", "%H:%M:%S"))
         logger.addHandler(handler)
         logger.setLevel(logging.DEBUG)
@@ -45,8 +46,10 @@ def with_verbose(command: Callable[..., None]) -> Callable[..., None]:
         with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):  # programs may read a pipe
             command(**values)
 
-    own, option = signature(command), Parameter("verbose", Parameter.KEYWORD_ONLY, default=False, annotation=Verbose)
-    call.__doc__, call.__annotations__ = command.__doc__, command.__annotations__ | {"verbose": Verbose}
+    own = signature(command)
+    option = Parameter("verbose", Parameter.KEYWORD_ONLY, default=False, annotation=Verbose)
+    call.__doc__ = command.__doc__
+    call.__annotations__ = command.__annotations__ | {"verbose": Verbose}
     both = own.replace(parameters=[*own.parameters.values(), option])
     call.__signature__ = both  # type: ignore[attr-defined]  # what `signature` returns
     return call

@@ -137,7 +137,8 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
     ]
     groups = []
     for (environment, t), rows in table.groupby(["environment", "t"], sort=False):
-        body, n = [], int(rows["replications"].max())
+        body = []
+        n = int(rows["replications"].max())
         ordered = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
         for row, mean in zip(ordered.itertuples(), ordered[column], strict=True):
             interval = "--" if math.isnan(row.low) else f"[{_cell(row.low)}, {_cell(row.high)}]"

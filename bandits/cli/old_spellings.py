@@ -28,7 +28,8 @@ class Command(TyperCommand):
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Translate ``--old VALUE`` and ``--old=VALUE``, then read all options."""
-        words, translated = iter(args), []
+        words = iter(args)
+        translated = []
         for word in words:
             flag, equals, value = word.partition("=")
             if (self.name, flag) not in OLD_FLAGS:

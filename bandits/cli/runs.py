@@ -178,7 +178,8 @@ def resume(
     from .run_end import conclude
 
     _, facts, declared = reopen(folder)
-    settings, progress = execution.settings(), partial(display.progress, declared)
+    settings = execution.settings()
+    progress = partial(display.progress, declared)
     stopping.check(declared)
     if "space" in facts.get("tuned", {}):
         from ._tune_trials import resume_search

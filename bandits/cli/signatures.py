@@ -21,7 +21,8 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
     options: list[Parameter] = []
     for name, parameter in signature(command, eval_str=True).parameters.items():
         if is_dataclass(group := parameter.annotation):
-            groups[name], types = group, get_type_hints(group, include_extras=True)
+            groups[name] = group
+            types = get_type_hints(group, include_extras=True)
             options += [_option(field, types[field], default) for field, default in vars(groups[name]()).items()]
         else:
             options.append(_option(name, parameter.annotation, parameter.default))
@@ -41,11 +42,15 @@ def _option(name: str, annotation: Any, default: Any) -> Parameter:
     """A parameter of the form ``name: Annotated[kind, typer.Option(...)]``; `whole_number` reads it if it is an int."""
     kind, option = get_args(annotation)
     if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):
-        flag, least, option = "--" + name.strip("_").replace("_", "-"), option.min, copy(option)
+        flag = "--" + name.strip("_").replace("_", "-")
+        least = option.min
+        option = copy(option)
 
         def integer(text: Any) -> int:  # typer wants a function with a name
             return whole_number(text, option=flag, least=least)
 
-        option.parser, option.metavar, option.min = integer, option.metavar or "N", None
+        option.parser = integer
+        option.metavar = option.metavar or "N"
+        option.min = None
         annotation = Annotated[kind, option]
     return Parameter(name, Parameter.KEYWORD_ONLY, default=default, annotation=annotation)

@@ -79,7 +79,8 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
         summary = summary[first | summary["metric"].isin(headline)]
     others = [name for name in order if name not in set(summary["metric"])]
     short = _shortened(list(summary["trial"].unique()))
-    several, chosen = bool((summary["networks"] > 1).any()), "candidates" in summary.columns
+    several = bool((summary["networks"] > 1).any())
+    chosen = "candidates" in summary.columns
     for (metric, task), rows in summary[~summary["count"].astype(bool)].groupby(["metric", "task"], sort=False):
         body = [
             [
@@ -132,7 +133,8 @@ def print_comparisons(
     for pair in comparisons:
         by_environment.setdefault(pair.environment, []).append(pair)
     for environment, pairs in by_environment.items():
-        separated, hidden = sum(pair.separated for pair in pairs), pairs[0].family - len(pairs)
+        separated = sum(pair.separated for pair in pairs)
+        hidden = pairs[0].family - len(pairs)
         of = f"the {count(len(pairs), 'pair')} of {pairs[0].agent}" if hidden else count(len(pairs), "pair")
         say(f"{environment}   {separated} of {of} separated at alpha = {pairs[0].alpha:g}")
         if best is not None:

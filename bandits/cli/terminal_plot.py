@@ -37,8 +37,10 @@ def plot(
         log_t: Whether that axis is logarithmic.
     """
     columns = max(8, width - _LABEL - 1)
-    dots, colour = np.zeros((height, columns), dtype=np.int64), np.full((height, columns), "", dtype=object)
-    first, last = min(t[0] for t, _ in curves.values()), max(t[-1] for t, _ in curves.values())
+    dots = np.zeros((height, columns), dtype=np.int64)
+    colour = np.full((height, columns), "", dtype=object)
+    first = min(t[0] for t, _ in curves.values())
+    last = max(t[-1] for t, _ in curves.values())
     for name, (t, values) in curves.items():
         x, y = _path(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)

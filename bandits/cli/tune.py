@@ -130,7 +130,8 @@ def _search(
     from ..scheduler.processes import terminate_as_interrupt
     from ._search_space import search_space
 
-    timeout, at_once = execution.settings().task_timeout, execution.workers or 1
+    timeout = execution.settings().task_timeout
+    at_once = execution.workers or 1
     function = Command(target, metric, timeout) if "{" in target else _function(target, timeout)
     for name in ("set_", "agents", "smoke", "full", "model", "images", "text"):
         if getattr(changes, name):
@@ -146,7 +147,8 @@ def _search(
             space |= typed
         elif kept := [f"{t} as {v}" for n in typed for t, v in zip(typed[n], space[n], strict=True) if t != str(v)]:
             remark(f"warning: version 0.2.0 began this search, so the command still gets {kept[0]}")
-    goal, seed = goal or goal_of(metric), changes.seed or 0
+    goal = goal or goal_of(metric)
+    seed = changes.seed or 0
     lines = None if items is None else lines_in(items)
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
 

@@ -95,7 +95,8 @@ def look(run: str | Path) -> Look:
 
 def _looks(run: str | Path, pause: float) -> Iterator[Look]:
     """Look again and again, until the run is over or nobody plays it."""
-    done, news = -1, time.monotonic()
+    done = -1
+    news = time.monotonic()
     while True:
         begun = time.monotonic()
         now = look(run)

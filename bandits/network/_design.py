@@ -25,7 +25,8 @@ class Design:
     """
 
     def __init__(self, bandit: IntArray, most_peers: int | None = None) -> None:
-        self._bandit, self.most_peers = bandit, most_peers
+        self._bandit = bandit
+        self.most_peers = most_peers
         self.n_bandits = int(bandit.max()) + 1
         self.rank = np.array([int((bandit[:i] == m).sum()) for i, m in enumerate(bandit)], dtype=np.int64)
         self.group_size = np.bincount(bandit)[bandit].astype(np.int64)

@@ -62,7 +62,9 @@ def exchange(
                     group += members[i, j] >= 0
                 to = i if own else members[i, offers[n, b] % group]
             if linked[to, n]:
-                replies[0, i, b], replies[1, i, b], replies[2, i, b] = n, to, offers[n, b]
+                replies[0, i, b] = n
+                replies[1, i, b] = to
+                replies[2, i, b] = offers[n, b]
     return replies
 
 
@@ -110,15 +112,18 @@ class Links:
         self.reliable = loss == 0.0 and budget is None and not len(away) and not len(splits)
         self.messages = np.zeros((n_learners, stream.size), dtype=np.int64)
         self.bits = np.zeros_like(self.messages)
-        self._key, self._loss = stream.key, float(loss)
+        self._key = stream.key
+        self._loss = float(loss)
         self._budget = np.iinfo(np.int64).max if budget is None else budget
-        self._away, self._splits = [tuple(spell) for spell in away], [tuple(spell) for spell in splits]
+        self._away = [tuple(spell) for spell in away]
+        self._splits = [tuple(spell) for spell in splits]
 
     def ask(
         self, t: int, slot: int, weights: FloatArray, members: IntArray, offers: IntArray, asking: BoolArray, bits: int
     ) -> IntArray:
         """Carry replies of so many ``bits`` each: see `exchange`."""
-        before, faults = self.messages.copy(), (self._linked(t), self._loss, self._budget)
+        before = self.messages.copy()
+        faults = (self._linked(t), self._loss, self._budget)
         replies = exchange(self._key, t, slot, weights, *faults, members, offers, asking, self.messages)
         self.bits += (self.messages - before) * bits
         return replies

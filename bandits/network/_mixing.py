@@ -53,7 +53,8 @@ def metropolis(gossip: FloatArray, together: BoolArray) -> FloatArray:
 def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
     """``(W - I) values`` over those of the links (E, 2) that work, (E, B); values and the result are (N, n, B)."""
     change = np.zeros_like(values)
-    weight, flow = np.empty(values.shape[2]), np.empty(values.shape[2])
+    weight = np.empty(values.shape[2])
+    flow = np.empty(values.shape[2])
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
         for b in range(weight.size):
@@ -81,11 +82,13 @@ class Mixer:
     def __init__(self, links: Links, weights: FloatArray) -> None:
         from scipy.sparse.csgraph import connected_components
 
-        self.weights, self.rounds = weights, links.delay + 1
+        self.weights = weights
+        self.rounds = links.delay + 1
         component = connected_components(weights > 0, directed=False)[1]
         self._connected = component[:, None] == component
         self.size: IntArray = self._connected.sum(axis=1)
-        self._links, self._pairs = links, np.ascontiguousarray(np.argwhere(np.triu(weights, 1) > 0))
+        self._links = links
+        self._pairs = np.ascontiguousarray(np.argwhere(np.triu(weights, 1) > 0))
         self._under_way: FloatArray | None = None
         self._due = self._last = 0
 
@@ -107,7 +110,8 @@ class Mixer:
             self._due = t + self.rounds - 1
         if t < self._due:
             return values.copy()
-        mixed, self._under_way = self._under_way, None
+        mixed = self._under_way
+        self._under_way = None
         mixed += values
         return mixed
 

@@ -54,10 +54,12 @@ class Network:
         self.n_learners = gossip.shape[0]
         self.bits_per_message = max(1, (n_arms - 1).bit_length())
         self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits)
-        self.messages, self.bits = self._links.messages, self._links.bits
+        self.messages = self._links.messages
+        self.bits = self._links.bits
         self.reliable = self._links.reliable
         self.complete = bool(((gossip > 0) | np.eye(self.n_learners, dtype=np.bool_)).all())
-        self._gossip, self._n_arms = np.ascontiguousarray(gossip), n_arms
+        self._gossip = np.ascontiguousarray(gossip)
+        self._n_arms = n_arms
         self._everyone = np.ones_like(self.messages, dtype=np.bool_)
         self._nobody = np.empty((self.n_learners, 0), dtype=np.int64)
         self._under_way: dict[int, list[Messages]] = {}

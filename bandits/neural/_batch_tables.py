@@ -24,7 +24,8 @@ def rows_of(batches: list[Batch]) -> pa.Table:
     for batch in batches:
         if not batch.rows:
             raise PlayError("the trial logged nothing: call batch.log(step, metric, values)")
-        size, n = batch.size, len(batch.rows)
+        size = batch.size
+        n = len(batch.rows)
         columns = {
             "replication": np.tile(np.asarray(batch.replications, dtype=np.int32), n),
             "step": np.repeat(np.array([step for step, _, _ in batch.rows], dtype=np.int64), size),
@@ -52,7 +53,8 @@ def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
     for batch in batches:
         for i, replication in enumerate(batch.replications):
             for name, tensor in batch.tensors.items() if replication < keep else ():
-                values, words = tensor[i].astype(np.float64), batch.words[name][i] if name in batch.words else None
+                values = tensor[i].astype(np.float64)
+                words = batch.words[name][i] if name in batch.words else None
                 row = {"replication": replication, "name": name, "shape": values.shape, "values": values.ravel()}
                 rows.append(row | {"words": words})
     files = [
@@ -66,7 +68,8 @@ def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:
     """Rename the folders whose files the table of these batches cannot hold, so that they stay. Return warnings."""
-    room, warnings = MOST_BYTES, []
+    room = MOST_BYTES
+    warnings = []
     for batch in batches:
         size = sum(path.stat().st_size for path in _files(batch).values())
         if batch.scratch is not None and size > room:

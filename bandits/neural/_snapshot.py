@@ -129,8 +129,11 @@ class TensorState:
     """The memory, gradient and hooks of a tensor, the checksum of its values, and perhaps their copy."""
 
     def __init__(self, tensor: Tensor) -> None:
-        self.tensor, self.requires_grad, self._leaf = tensor, tensor.requires_grad, tensor.is_leaf
-        self._data, self._grad = tensor.data, tensor.grad if tensor.is_leaf else None
+        self.tensor = tensor
+        self.requires_grad = tensor.requires_grad
+        self._leaf = tensor.is_leaf
+        self._data = tensor.data
+        self._grad = tensor.grad if tensor.is_leaf else None
         self._hooks = {key for hooks in _hooks_of(tensor) for key in hooks}
         self._values = self._data
         if tensor.layout == torch.strided and 0 in tensor.stride():  # an expanded tensor cannot be written to
@@ -168,7 +171,8 @@ class TensorState:
                     tensor.detach_()
                 tensor.grad = None
                 tensor.data = self._data  # a cast or a move has given it other memory
-                tensor.requires_grad, tensor.grad = self.requires_grad, self._grad
+                tensor.requires_grad = self.requires_grad
+                tensor.grad = self._grad
             if not self.changed():
                 return True
             if self.copy is not None:

@@ -23,7 +23,8 @@ class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips trans
     """
 
     def __init__(self, log: Callable[[int, str, float], None]) -> None:
-        self._log, self._logged = log, set[tuple[int, str]]()
+        self._log = log
+        self._logged: set[tuple[int, str]] = set()
 
     def on_log(self, args: Any, state: Any, control: Any, logs: dict[str, Any] | None = None, **_: Any) -> None:
         """Log the numbers among ``logs``: all of them, even if one stops the trial."""

@@ -80,7 +80,9 @@ class ModelCache:
         """
         self._outside = (ModelCache, *outside)
         lent: dict[Hashable, Snapshot] = {}
-        self._lent, self._shared, known = lent, replications > 1, set(self._snapshots)
+        self._lent = lent
+        self._shared = replications > 1
+        known = set(self._snapshots)
         try:
             yield
         finally:

@@ -52,7 +52,9 @@ class Checkpoint:
         identity = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
-        self._device, self._next, self._tried = device, 0.0, False
+        self._device = device
+        self._next = 0.0
+        self._tried = False
         self._until = until
 
     @property

@@ -96,4 +96,6 @@ class NumericalError(PlayError):
         self, message: str, *, t: int | None = None, step: int | None = None, which: str = "", state: Any = None
     ) -> None:
         super().__init__(message, t=t)
-        self.step, self.which, self.state = step, which, state
+        self.step = step
+        self.which = which
+        self.state = state

@@ -251,7 +251,8 @@ class NeuralExperiment:
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
         sizes = {size: declared[size] for size in ("replications", "seed")}
-        candidates, paths = [self], {}
+        candidates = [self]
+        paths = {}
         for name, digest in {"model": "weights", "images": "images_digest", "text": "text_digest"}.items():
             used = next((spec["parameters"] for spec in declared["trials"] if spec["parameters"].get(digest)), None)
             if used is None:

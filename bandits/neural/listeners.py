@@ -31,7 +31,8 @@ class Listeners:
     """
 
     def __init__(self, notes: list[str]) -> None:
-        self._notes, self._listeners = notes, {entry.name: entry.target for entry in listeners()}
+        self._notes = notes
+        self._listeners = {entry.name: entry.target for entry in listeners()}
         self._begun: dict[str, list[Any]] = {}  # of each class, an object for each replication of the batch
 
     @contextmanager

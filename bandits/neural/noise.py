@@ -36,7 +36,8 @@ class Noise:
         dtype: torch.dtype = torch.float32,
         salt: Sequence[int | str] = (),
     ) -> None:
-        self.device, self.dtype = torch.device(device), dtype
+        self.device = torch.device(device)
+        self.dtype = dtype
         words = [_word(part) for part in salt]
         self._generators = [np.random.Generator(np.random.PCG64([seed, i, *words])) for i in samples]
 

@@ -71,7 +71,9 @@ def _reductions(whole: NeuralExperiment, small: NeuralExperiment) -> list[str]:
         "trial": (len(small.trials), len(whole.trials)),
     }
     less = [f"{now} {what}{'s' * (now != 1)} instead of {was}" for what, (now, was) in counts.items() if now != was]
-    before, after, changed = _values(whole), _values(small), []
+    before = _values(whole)
+    after = _values(small)
+    changed = []
     for name in (name for name in after if name in before):
         new = [value for value in after[name] if value not in before[name]]
         gone = [value for value in before[name] if value not in after[name]]

@@ -171,7 +171,8 @@ def properties_of(trial: Spec) -> dict[str, Any]:
     Raises:
         BadParameter: An attribute has the wrong type, or names an unknown parameter.
     """
-    target, where = lookup("trial", trial.name).target, f"the class of trial '{trial.name}':"
+    target = lookup("trial", trial.name).target
+    where = f"the class of trial '{trial.name}':"
     built = trial.build()
     try:
         own = {name: getattr(built, name) for name in (*LISTS, *_OWN) if hasattr(target, name)}

@@ -132,11 +132,14 @@ class TrialJob(Job):
         """
         start = time.perf_counter()
         self.prepare()
-        size, times, outputs = min(self.at_once, self.replications), [time.perf_counter()], []
+        size = min(self.at_once, self.replications)
+        times = [time.perf_counter()]
+        outputs = []
         for first in (0, size) if cold and not self.one_batch else (0,):
             outputs.append(self._run([(first, size)]))
             times.append(time.perf_counter())
-        seconds, kept = times[-1] - times[-2], outputs[0].tensors
+        seconds = times[-1] - times[-2]
+        kept = outputs[0].tensors
         batches = -(-self.replications // size)
         written = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
         files = kept["file"].nbytes if kept is not None and "file" in kept.column_names else 0  # of every batch
@@ -200,7 +203,8 @@ class TrialJob(Job):
         then = facts_of(logged)
         job = replace(self, until=Until(**then["stopped"]) if "stopped" in then else None)
         now = job._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
-        used, here = _by_digest(then["weights"]), _by_digest(now.facts["weights"])
+        used = _by_digest(then["weights"])
+        here = _by_digest(now.facts["weights"])
         if not here.keys() <= used.keys():  # other batches may have used more
             lacking = ", ".join(sorted(used[digest] for digest in used.keys() - here.keys()))
             return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
@@ -232,7 +236,9 @@ class TrialJob(Job):
         """Run a batch; if it does not fit into memory, first without the models of others, and then in halves."""
         from .cache import holds_models
 
-        job, stop, emptied = f"{self.key} {self.device}", first + size, False
+        job = f"{self.key} {self.device}"
+        stop = first + size
+        emptied = False
         while first < stop:
             size = min(_fits.get(job, size), stop - first)
             crowded = not emptied and holds_models()
@@ -263,7 +269,8 @@ class TrialJob(Job):
         from .checkpoints import Checkpoint
         from .randomness import randomness_kept
 
-        device, replications = torch_device(self.device), range(first, first + size)
+        device = torch_device(self.device)
+        replications = range(first, first + size)
 
         def tell(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
             batch.stopped |= self.until is not None and self.until.is_reached(step, metric, values)

@@ -37,7 +37,8 @@ class Notice:
     @contextmanager
     def only_if(self, wanted: bool) -> Iterator[None]:
         """Stay silent inside, unless the notice is wanted."""
-        before, self.wanted = self.wanted, self.wanted and wanted
+        before = self.wanted
+        self.wanted = self.wanted and wanted
         try:
             yield
         finally:

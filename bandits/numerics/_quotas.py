@@ -13,7 +13,8 @@ from pathlib import Path, PurePosixPath
 
 __all__ = ["cpu_quota", "memory_quota"]
 
-_MEMBERSHIP, _CGROUPS = Path("/proc/self/cgroup"), Path("/sys/fs/cgroup")
+_MEMBERSHIP = Path("/proc/self/cgroup")
+_CGROUPS = Path("/sys/fs/cgroup")
 
 
 def memory_quota() -> float:

@@ -15,14 +15,17 @@ from ._vectors import load, prefetch, read_block, store, write_block
 
 __all__: list[str] = []
 
-_EIGHT, _INDEX = ir.VectorType(ir.DoubleType(), 8), ir.IntType(32)
+_EIGHT = ir.VectorType(ir.DoubleType(), 8)
+_INDEX = ir.IntType(32)
 
 
 class _Vector(types.Type):  # type: ignore[misc]  # numba has no types for mypy
     """numba's type of eight floats."""
 
 
-_VECTOR, _ARRAY, _STARTS = _Vector("float64x8"), types.float64[::1], types.UniTuple(types.intp, 8)
+_VECTOR = _Vector("float64x8")
+_ARRAY = types.float64[::1]
+_STARTS = types.UniTuple(types.intp, 8)
 register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _EIGHT))
 
 

@@ -43,7 +43,9 @@ def binomial(uniform: float, n: int, p: float) -> Any:
     choices = log_gamma(n + 1.0) - log_gamma(mode + 1.0) - log_gamma(n - mode + 1.0)
     above = below = exp(choices + mode * log(p) + (n - mode) * log(1.0 - p))
     uniform -= above
-    high, low, odds = mode, mode, p / (1.0 - p)
+    high = mode
+    low = mode
+    odds = p / (1.0 - p)
     while uniform >= 0.0 and above + below > 1e-18:
         above *= (n - high) * odds / (high + 1)
         high += 1
@@ -81,9 +83,14 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
     The density of y for Beta(a, b) is ``x^a (1 - x)^b / B(a, b)`` with ``x = 1 / (1 + exp(-y))``. work is (4, K).
     """
     n_arms = a.shape[0]
-    scale, above, density, below = work[0], work[1], work[2], work[3]
+    scale = work[0]
+    above = work[1]
+    density = work[2]
+    below = work[3]
     for lane in range(a.shape[1]):
-        top, bottom, least = -np.inf, -np.inf, np.inf
+        top = -np.inf
+        bottom = -np.inf
+        least = np.inf
         for k in range(n_arms):
             wins, losses = a[k, lane], b[k, lane]
             sd = np.sqrt(1.0 / wins + 1.0 / losses)
@@ -94,7 +101,9 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
             scale[k] = log_gamma(wins + losses) - log_gamma(wins) - log_gamma(losses)
             above[k] = out[k, lane] = 0.0
         step = 0.6 * least
-        y, rest, total = top, 1.0, 0.0
+        y = top
+        rest = 1.0
+        total = 0.0
         while rest > 1e-6 and y > bottom:
             lost = 1.0 / (1.0 + exp(y))  # 1 - x
             log_lost = log(lost)
@@ -124,6 +133,7 @@ def chance_best(a: FloatArray | IntArray, b: FloatArray | IntArray) -> FloatArra
     This is the share of plays that Thompson sampling gives to an arm. Within 1e-4 for a, b >= 1.
     """
     out = np.empty(a.shape)
-    wins, losses = np.ascontiguousarray(a, dtype=np.float64), np.ascontiguousarray(b, dtype=np.float64)
+    wins = np.ascontiguousarray(a, dtype=np.float64)
+    losses = np.ascontiguousarray(b, dtype=np.float64)
     _fill_chance_best(wins, losses, out, np.empty((4, len(a))))
     return out

@@ -33,7 +33,8 @@ class Compiled(partial[Any]):
         """Hold the function as it is."""
         self = super().__new__(cls, _first_call)
         update_wrapper(self, function)
-        self.py_func, self.options = function, options
+        self.py_func = function
+        self.options = options
         self._hold(partial(_first_call, self))
         return self
 

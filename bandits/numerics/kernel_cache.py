@@ -145,7 +145,8 @@ class KernelCache:
     """The machine code of one compiled function, a file for each signature."""
 
     def __init__(self, dispatcher: Any) -> None:
-        self._dispatcher, self._replaced = dispatcher, dispatcher._cache
+        self._dispatcher = dispatcher
+        self._replaced = dispatcher._cache
 
     def __getattr__(self, name: str) -> Any:
         """Whatever else numba asks of a cache is answered by its own, which keeps nothing."""
@@ -225,7 +226,8 @@ class KernelCache:
 
 def _remove_unused(folder: Path) -> None:
     """Once a day, remove what no process has loaded for a month."""
-    mark, now = folder / "cleaned", time.time()
+    mark = folder / "cleaned"
+    now = time.time()
     if mark.exists() and now - mark.stat().st_mtime < _DAY:
         return
     mark.touch()

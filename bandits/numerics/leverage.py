@@ -102,7 +102,8 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
             drawn.append(item)
             return item, 0.0
         half = len(items) // 2
-        (a, pa), (b, pb) = play(items[:half]), play(items[half:])
+        a, pa = play(items[:half])
+        b, pb = play(items[half:])
         if pa <= 0.0 or pb <= 0.0:
             return (b, pb) if pa <= 0.0 else (a, pa)
         if pa + pb < 1.0:
@@ -141,5 +142,6 @@ def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
             item = int(np.searchsorted(total, luck * total[-1], side="right"))
             direction = left[item] / np.sqrt(squares[item])
             left -= (left * direction).sum(axis=1)[:, None] * direction
-            drawn[item], turn = None, turn + 1
+            drawn[item] = None
+            turn = turn + 1
     return np.array([*drawn][:count], dtype=np.int64)

@@ -44,10 +44,18 @@ __all__ = [
 ]
 
 # Kinds, the upper byte of the last counter word. Numbers are part of the reproducibility contract: never renumber.
-UNIFORM_SERIES, UNIFORM_TABLE, NORMAL_SERIES, NORMAL_TABLE = 1, 2, 3, 4
-GAMMA_NORMAL, GAMMA_UNIFORM, GAMMA_BOOST = 5, 6, 7
+UNIFORM_SERIES = 1
+UNIFORM_TABLE = 2
+NORMAL_SERIES = 3
+NORMAL_TABLE = 4
+GAMMA_NORMAL = 5
+GAMMA_UNIFORM = 6
+GAMMA_BOOST = 7
 EXPONENTIAL_SERIES, EXPONENTIAL_TABLE = 8, 9
-BERNOULLI_SERIES, INTEGER_SERIES, CATEGORICAL_SERIES, PERMUTATION_TABLE = 10, 11, 12, 13
+BERNOULLI_SERIES = 10
+INTEGER_SERIES = 11
+CATEGORICAL_SERIES = 12
+PERMUTATION_TABLE = 13
 BERNOULLI_TABLE, ORDER = 14, 15
 
 _LOW = uint64(0xFFFFFFFF)
@@ -79,7 +87,10 @@ def philox4x32(c0: Word, c1: Word, c2: Word, c3: Word, k0: Word, k1: Word) -> tu
     for _ in range(10):
         p0 = _M0 * c0
         p1 = _M1 * c2
-        c0, c1, c2, c3 = (p1 >> uint64(32)) ^ c1 ^ k0, p1 & _LOW, (p0 >> uint64(32)) ^ c3 ^ k1, p0 & _LOW
+        c0 = (p1 >> uint64(32)) ^ c1 ^ k0
+        c1 = p1 & _LOW
+        c2 = (p0 >> uint64(32)) ^ c3 ^ k1
+        c3 = p0 & _LOW
         k0 = (k0 + _W0) & _LOW
         k1 = (k1 + _W1) & _LOW
     return c0, c1, c2, c3
@@ -194,7 +205,8 @@ def nth_of_all(key: Key, lane: Word, n: Word, size: Word) -> Word:
     bits = 1
     while (1 << (2 * bits)) < size:
         bits += 1
-    low, image = (1 << bits) - 1, n
+    low = (1 << bits) - 1
+    image = n
     while True:
         left, right = image >> bits, image & low
         for i in range(4):

@@ -249,12 +249,14 @@ class Stream:
 
         Or for ``lanes`` (n,), with a number of its own for each time that a lane is named.
         """
-        p, size = np.asarray(p, dtype=np.float64), self.size if lanes is None else lanes.size
+        p = np.asarray(p, dtype=np.float64)
+        size = self.size if lanes is None else lanes.size
         _check(p.shape in ((), (size,)), f"p must be a number or have shape ({size},)", p.shape)
         _check(bool(((p >= 0.0) & (p <= 1.0)).all()), "p must lie in [0, 1]", p)
         uniform = self._series(philox.BERNOULLI_SERIES, t, fill_uniform_series)
         if lanes is not None:
-            first, uniform = uniform, np.empty(size)
+            first = uniform
+            uniform = np.empty(size)
             _each_its_own(first, self.key, t, lanes, np.zeros(self.size, dtype=np.int64), uniform)
         return (uniform < p).astype(np.int64)
 
@@ -354,7 +356,9 @@ class Streams:
             raise BadParameter(f"seed must lie in [0, 2^64), got {seed}")
         if size < 1 or first < 0 or first + size > 2**32:
             raise BadParameter(f"replications {first}..{first + size - 1} must be a non-empty range within [0, 2^32)")
-        self.seed, self.size, self.first = seed, size, first
+        self.seed = seed
+        self.size = size
+        self.first = first
         for name, number in STREAM_NUMBERS.items():
             setattr(self, name, Stream(seed, first, number, size))
 

@@ -139,6 +139,7 @@ def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replicatio
     failures = []
     for key, (label, why) in others.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):
-            first, last = missing[0][0], sum(missing[-1]) - 1
+            first = missing[0][0]
+            last = sum(missing[-1]) - 1
             failures.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {why}"))
     return failures

@@ -77,7 +77,8 @@ def predict(
     """
     from .trial_costs import measure_trials  # every run imports this file, and few need the neural part
 
-    settings, progress = settings or Settings(), progress or SilentProgress()
+    settings = settings or Settings()
+    progress = progress or SilentProgress()
     with IsolatedCall(settings.task_timeout, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
         estimates, measured = (measure_trials if experiment.horizon is None else _measure)(jobs, apart, progress)
@@ -124,11 +125,13 @@ def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: in
     for job, share, estimate in work:
         seconds = len(share) * estimate.seconds
         if not estimate.measured:  # the run has only a guess, until it has timed a first batch
-            tasks, longest = tasks + 1, max(longest, len(share[: estimate.grain]) * estimate.seconds)
+            tasks = tasks + 1
+            longest = max(longest, len(share[: estimate.grain]) * estimate.seconds)
             share = share[estimate.grain :]
         target = task_seconds(left - seconds / 2, workers)
         for task in cut(job, share.start, len(share), estimate, target) if share else ():
-            tasks, longest = tasks + 1, max(longest, estimate.once + task.count * estimate.seconds)
+            tasks = tasks + 1
+            longest = max(longest, estimate.once + task.count * estimate.seconds)
         left -= estimate.once + seconds
     return tasks, longest
 

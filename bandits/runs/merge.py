@@ -66,7 +66,8 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     declared = sorted((facts["experiment"]["seed"], facts["experiment"]["replications"]) for facts in runs.values())
     sizes = {str(seed): replications for seed, replications in declared}  # the most of each seed
     _check_cells(runs, cells, sizes)
-    replications, seed = sum(sizes.values()), "+".join(sizes)
+    replications = sum(sizes.values())
+    seed = "+".join(sizes)
     recorded = {row["cell"]: row for table in reversed(tables) for row in table.to_pylist()}
     rows = [_row(recorded[cell.cell], cell, sizes) | {"replications": replications, "seed": seed} for cell in cells]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
@@ -133,7 +134,8 @@ def _check_cells(folders: Iterable[RunFolder], cells: Sequence[CellInfo], sizes:
     """Refuse cells that no run can have together, and seeds with gaps: nothing could fill them later."""
     labels = set()
     for cell in cells:
-        label, seeds = f"{cell.agent} on {cell.environment}", {source.seed for source in cell.sources}
+        label = f"{cell.agent} on {cell.environment}"
+        seeds = {source.seed for source in cell.sources}
         if lacking := [seed for seed in sizes if seed not in seeds]:
             raise RunFolderError(f"{label} was not played with seed {lacking[0]}: every seed needs every cell")
         if label in labels:

@@ -24,7 +24,8 @@ def progress_line() -> Iterator[Show]:
     """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end."""
     in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
     visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
-    due, bar = time.monotonic() + SOON_S, None
+    due = time.monotonic() + SOON_S
+    bar = None
 
     def show(share: float, label: str) -> None:
         nonlocal due, bar

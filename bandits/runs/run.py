@@ -81,7 +81,8 @@ def start(
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
     stop_workers_here()
-    settings, progress = settings or Settings(), progress or bars_on_terminal(experiment.horizon)
+    settings = settings or Settings()
+    progress = progress or bars_on_terminal(experiment.horizon)
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
@@ -163,7 +164,8 @@ def resume(
         facts["experiment"] = experiment.as_json()
     settings = settings or Settings()
     if part := settings.part or facts.get("part"):
-        facts["part"], settings = list(part), replace(settings, part=tuple(part))
+        facts["part"] = list(part)
+        settings = replace(settings, part=tuple(part))
     with IsolatedCall(settings.task_timeout, progress) as apart:
         run = _Writer(folder, facts, experiment, settings, progress, batch).resume(apart)
     warn_of_failures([folder], stacklevel=2)
@@ -182,7 +184,8 @@ def extend(
     ``replications`` has their new totals, by key; the other arguments are those of `start`. What failed before still
     counts as failed, and the time as spent.
     """
-    settings, progress = settings or Settings(), progress or bars_on_terminal()
+    settings = settings or Settings()
+    progress = progress or bars_on_terminal()
     folder, facts, experiment = reopen(run.place, progress)
     chosen: Any = [cell for cell in run.cells if cell.key in replications]
     more = [replace(cell, replications=replications[cell.key]) for cell in chosen]
@@ -219,7 +222,9 @@ class _Writer:
 
     def resume(self, apart: IsolatedCall) -> Run:
         """Find the cells that can go on, set damaged parts aside, and play. A finished run is not even locked."""
-        folder, facts, replications = self.folder, self.facts, self.experiment.replications
+        folder = self.folder
+        facts = self.facts
+        replications = self.experiment.replications
         plan = planned(self.experiment, apart, lenient=True, workers=self.settings.workers_here)
         cells, others, table, described = continued(folder, facts, plan)
         stuck = lacking(folder, others, replications)
@@ -251,9 +256,12 @@ class _Writer:
 
     def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
         """Play what the cells lack, and say in run.json how it ended. The folder must be locked."""
-        folder, facts, begun = self.folder, self.facts, time.monotonic() - spent_s
+        folder = self.folder
+        facts = self.facts
+        begun = time.monotonic() - spent_s
         facts.update(status="running", failures=[])
-        before, written_at = facts["timing"], begun
+        before = facts["timing"]
+        written_at = begun
 
         def write_timing(outcome: Outcome, *, now: bool = False) -> None:
             """Keep the timing in run.json fresh, but not for every small part."""

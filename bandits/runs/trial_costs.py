@@ -55,7 +55,8 @@ def measure_trials(
 
 def _variant(job: TrialJob) -> Hashable:
     """Trials that differ only in their task or their network cost about the same."""
-    trial, declared = job.cell.trial, properties_of(job.cell.trial)
+    trial = job.cell.trial
+    declared = properties_of(job.cell.trial)
     same = {*declared["task"], *declared["pooled"]}
     return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in same})
 
@@ -66,7 +67,8 @@ def _train(
     """Train what is needed. Other models that the cache lacks take as long for a step as those of their recipe did."""
     for job in reversed(jobs):  # each stands after those that it needs
         needed = needed | set(job.requires if job.key in needed else ())
-    estimates, per_step = dict[str, Estimate](), dict[str, float]()
+    estimates: dict[str, Estimate] = {}
+    per_step: dict[str, float] = {}
     for job in sorted(jobs, key=lambda job: job.key not in needed):
         recipe = job.cell.training.recipe
         if job.key in needed:

@@ -69,7 +69,8 @@ class StoppingRule:
     @classmethod
     def of(cls, replications: int, most: int | None, alpha: float | None, margin: float | None) -> StoppingRule:
         """The rule for an experiment of so many replications; None stands for the default."""
-        first, alpha = max(replications, LEAST_REPLICATIONS), cls.alpha if alpha is None else alpha
+        first = max(replications, LEAST_REPLICATIONS)
+        alpha = cls.alpha if alpha is None else alpha
         return cls(first, first * GROWTH if most is None else most, alpha, margin or 0.0)
 
 

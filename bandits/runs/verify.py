@@ -101,7 +101,9 @@ def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int,
     """Play a sample of the replications that parts hold, and compare."""
     present = [r for part in parts for r in range(part.first, part.last + 1, job.block)]
     chosen = _spread(present, sample) if job.cell.replays else []
-    differing, tolerance, why = [], 0.0, ""
+    differing = []
+    tolerance = 0.0
+    why = ""
     for r in chosen:
         part = next(part for part in parts if part.first <= r <= part.last)
         try:

@@ -45,6 +45,7 @@ def slots_of(share: float) -> list[str]:
     if share <= 0:
         return []
     if share > 1:
-        gpus, each = visible_gpus(), math.ceil(share)
+        gpus = visible_gpus()
+        each = math.ceil(share)
         return [",".join(gpus[i : i + each]) for i in range(0, len(gpus) - each + 1, each)]
     return visible_gpus() * processes_per_gpu(share)  # each GPU once, before any has two

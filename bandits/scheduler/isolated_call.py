@@ -33,7 +33,8 @@ class IsolatedCall:
     def __init__(
         self, limit: float | None = None, progress: Progress | None = None, code: UserCode | None = None
     ) -> None:
-        self._limit, self._progress = limit, progress or SilentProgress()
+        self._limit = limit
+        self._progress = progress or SilentProgress()
         self._code = user_code() if code is None else code
         self._worker: Worker | None = None
 

@@ -50,7 +50,8 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     main = sys.modules["__main__"]
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
-    context, environment = _context(), _one_thread() | os.environ | environment
+    context = _context()
+    environment = _one_thread() | os.environ | environment
     ours, theirs = context.Pipe()
     process = context.Process(target=_begin, args=(environment, target, theirs, arguments))
     with held_back(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
@@ -126,7 +127,8 @@ def _start_server() -> None:
 def _shorten_names_of_sockets() -> None:
     """Sockets of multiprocessing lie in a temporary folder, and have at most 104 characters with its path."""
     if len(os.fsencode(tempfile.gettempdir())) > 70:
-        before, tempfile.tempdir = tempfile.tempdir, "/tmp"
+        before = tempfile.tempdir
+        tempfile.tempdir = "/tmp"
         try:
             util.get_temp_dir()  # it keeps the folder that it makes
         finally:

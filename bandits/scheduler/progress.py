@@ -72,7 +72,9 @@ class PlainProgress:
     """
 
     def __init__(self, stream: TextIO, horizon: int | None, pause: float = 10.0) -> None:
-        self._stream, self._horizon, self._pause = stream, horizon, pause
+        self._stream = stream
+        self._horizon = horizon
+        self._pause = pause
         self._cells: dict[str, _Tally] = {}
         self._finished = 0
         self._before = 0.0  # cells finished before, in fractions

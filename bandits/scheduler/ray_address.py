@@ -34,9 +34,13 @@ def check_address(address: str) -> None:
     """Raise a `UsageError` unless Ray is installed and something listens at the address, which may be ``auto``."""
     need_ray()
     if address != "auto":
-        target, remark, remedy = address, "", "expected HOST:PORT as 'ray start --head' prints it"
+        target = address
+        remark = ""
+        remedy = "expected HOST:PORT as 'ray start --head' prints it"
     else:
-        target, remark, remedy = auto_address(), " (which is what 'auto' means here)", _START_ONE
+        target = auto_address()
+        remark = " (which is what 'auto' means here)"
+        remedy = _START_ONE
     if target != "auto" and (why := why_unreachable(target)):
         raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({why}): {remedy}")
 
@@ -95,7 +99,8 @@ def use_token(address: str) -> None:
     problem = "refuses the token of this machine" if has_token else "requires a token"
     remedy = "copy ~/.ray/auth_token from its head node, or set RAY_AUTH_TOKEN"
     if chosen:
-        problem, remedy = f"cannot be joined with RAY_AUTH_MODE={chosen}", f"unset that; if it has a token, {remedy}"
+        problem = f"cannot be joined with RAY_AUTH_MODE={chosen}"
+        remedy = f"unset that; if it has a token, {remedy}"
     raise UsageError(f"the Ray cluster at {address} {problem}: {remedy}")
 
 

@@ -71,7 +71,10 @@ class RayBackend:
         code: UserCode = NOTHING,
         say: Callable[[str], None] = lambda text: None,
     ) -> None:
-        self._workers, self._address, self._code, self._say = workers, address, code, say
+        self._workers = workers
+        self._address = address
+        self._code = code
+        self._say = say
 
     def run(self, next_task: Callable[[], Task | None]) -> Generator[Result]:
         """Run tasks and yield their results.
@@ -308,7 +311,8 @@ def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result
     """What it means that Ray has an error in place of the result of a task."""
     if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
         return BackendLost(_DEAD)
-    died, lines = not isinstance(error, ray.exceptions.RayTaskError), str(error).splitlines()
+    died = not isinstance(error, ray.exceptions.RayTaskError)
+    lines = str(error).splitlines()
     reason = f"Ray: {lines[0] if died else lines[-1]}"  # the latter ends with the error, as tracebacks do
     if "No module named 'bandits" in reason:
         where = re.search(r"ip=([^),]+)", lines[0])

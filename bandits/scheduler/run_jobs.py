@@ -91,7 +91,8 @@ def run_jobs(
 
     A ``source`` adds jobs that depend on earlier results, as in a hyperparameter search. Each is run as one task.
     """
-    outcome, missing = Outcome(), []
+    outcome = Outcome()
+    missing = []
     for job in jobs:
         share = settings.share_of(job.cell)
         ranges = missing_ranges(share.stop, folder.parts(job.key), share.start)
@@ -129,7 +130,8 @@ def run_jobs(
 
 def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progress) -> None:
     """Write the rows of a finished task, or note its failure."""
-    task, key = result.task, result.task.job.key
+    task = result.task
+    key = result.task.job.key
     if result.data is None:
         failure = Failure(key, task.job.label, task.first, task.count, result.cause or "unknown", result.details)
         outcome.failures.append(failure)
@@ -175,7 +177,8 @@ def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
 def _reasons_to_wait(queue: TaskQueue, start: float) -> Iterator[str]:
     """That code is compiled, that a task is late, and how far it is."""
     for task, since in tuple(queue.running.values()):
-        age, label = time.monotonic() - since, task.job.label
+        age = time.monotonic() - since
+        label = task.job.label
         if task.measure and age > _SHORT_WAIT_S:
             yield f"{task.job.preparing} {label}"
         if task.limit is not None and age > task.limit / 10 > _SHORT_WAIT_S:

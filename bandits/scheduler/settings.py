@@ -72,7 +72,8 @@ class Settings:
 
     def share_of(self, cell: AnyCell) -> range:
         """The replications of a cell that are to be played: all, or those of one part. No block is cut."""
-        (k, n), block = self.part or (1, 1), getattr(cell, "block", 1)
+        k, n = self.part or (1, 1)
+        block = getattr(cell, "block", 1)
         blocks = cell.replications // block
         return range(blocks * (k - 1) // n * block, blocks * k // n * block)
 

@@ -247,7 +247,9 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
     Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do
     they cut into what ``estimate.grain`` keeps together.
     """
-    stop, in_time, in_memory = first + count, int(target / estimate.seconds), MAX_ROWS // max(estimate.rows, 1)
+    stop = first + count
+    in_time = int(target / estimate.seconds)
+    in_memory = MAX_ROWS // max(estimate.rows, 1)
     if estimate.grain > 1:
         step = estimate.grain * max(1, min(in_time, in_memory) // estimate.grain)
         cuts: Iterable[int] = range(first - first % estimate.grain + step, stop, step)

@@ -50,7 +50,9 @@ class Worker:
     """
 
     def __init__(self, code: UserCode = NOTHING, gpu: str | None = None) -> None:
-        self.code, self.gpu, self.alive = code, gpu, True
+        self.code = code
+        self.gpu = gpu
+        self.alive = True
         self.work: Any = None
         self._sent_at = 0.0
         environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
@@ -60,7 +62,8 @@ class Worker:
 
     def send(self, work: Work) -> None:
         """Give it work."""
-        self.work, self._sent_at = work, time.monotonic()
+        self.work = work
+        self._sent_at = time.monotonic()
         with suppress(OSError):  # it is dead, as `receive` will find
             self.connection.send(work)
 
@@ -70,11 +73,13 @@ class Worker:
         Raises:
             WorkerEnded: The work ended the process, or took too long.
         """
-        work, self.work = self.work, None
+        work = self.work
+        self.work = None
         with suppress(EOFError, OSError):
             return self.connection.recv()
         self._process.join(5.0)
-        status, dump = self._process.exitcode, ""
+        status = self._process.exitcode
+        dump = ""
         if sys.platform == "win32":  # there the dump goes to stderr, and only the clock tells of a time-out
             overdue = work.limit is not None and time.monotonic() - self._sent_at >= work.limit
             dump = "Timeout" if status == 1 and overdue else ""

@@ -61,7 +61,8 @@ def read_spec(kind: SpecKind, value: Any) -> Spec:
             return Spec(kind, *read_call(value.strip()))
     elif _is_spec(value):
         given: dict[str, Any] = {key: read_spec("agent", v) if _is_spec(v) else v for key, v in value.items()}
-        name, title = given.pop("name"), given.pop("title", None)
+        name = given.pop("name")
+        title = given.pop("title", None)
         return Spec(kind, name, given) if title is None else Spec(kind, name, given).named(title)
     name, inside = ("ucb1", "c=1") if kind == "agent" else ("bernoulli", "means=[0.3, 0.6]")
     expected = f'a name, such as name = "{name}"' if isinstance(value, dict) else f"the form {name}({inside})"
@@ -76,7 +77,9 @@ class _Study:
     """The text of a study file, and its data."""
 
     def __init__(self, path: Path, text: str) -> None:
-        self._path, self._lines, self._data = path, text.split("\n"), tomllib.loads(text)
+        self._path = path
+        self._lines = text.split("\n")
+        self._data = tomllib.loads(text)
         self._sweeps = list(_leaves(self._table("sweep")))
 
     def experiment(self) -> Experiment:

@@ -29,8 +29,10 @@ class Traced:
     """
 
     def __init__(self, agent: Agent, problem: Problem, checkpoints: tuple[int, ...], size: int, first: int) -> None:
-        self._agent, self._validator = agent, RoundValidator(problem, size, first)
-        self.update, self.answer = agent.update, method(agent, "answer")
+        self._agent = agent
+        self._validator = RoundValidator(problem, size, first)
+        self.update = agent.update
+        self.answer = method(agent, "answer")
         self._positions = {t: j for j, t in enumerate(checkpoints)}
         several = problem.n_places or problem.n_learners
         self._actions = np.full((len(checkpoints), *([several] if several else []), size), -1, dtype=np.int32)
@@ -63,7 +65,8 @@ def _propensity_of(agent: Any, *, single_arm: bool) -> Callable[[int, IntArray],
     if isinstance(agent, Shuffled):
         inner = _propensity_of(agent.agent, single_arm=single_arm)
         return lambda t, action: inner(t, agent.own(action))
-    name, stated = Abilities.of(agent).drawn_from, method(agent, "propensities")
+    name = Abilities.of(agent).drawn_from
+    stated = method(agent, "propensities")
     if not (single_arm and (name or stated)):
         known = 1.0 if is_deterministic(agent) else np.nan
         return lambda t, action: known

@@ -49,7 +49,9 @@ class Blocks:
     """
 
     def __init__(self, size: int, first: int, replications: int) -> None:
-        self._size, self._begun, self._blocks = size, first // size, replications // size
+        self._size = size
+        self._begun = first // size
+        self._blocks = replications // size
         self._added = 0
         self._sums: dict[str, tuple[tuple[int, ...], FloatArray, FloatArray, FloatArray]] = {}
 
@@ -98,4 +100,5 @@ def _add(values: FloatArray, added: int, size: int, total: FloatArray, squares: 
             squares[i, m] += apart * apart
             j += 1
             if j == size:
-                m, j = m + 1, 0
+                m = m + 1
+                j = 0

@@ -30,7 +30,8 @@ def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
 
 def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]:
     environment = cell.build_environment(Streams(cell.seed, 2))
-    traits, n_learners = Traits.of(environment), environment.problem.n_learners
+    traits = Traits.of(environment)
+    n_learners = environment.problem.n_learners
     if cell.block > 1 and (reason := _needs_each_replication(cell, traits)):
         raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Use --log full, not --log summary")
     if "trace" in cell.extras and environment.problem.box is not None:

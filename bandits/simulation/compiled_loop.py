@@ -51,8 +51,12 @@ class CompiledLoop:
         record: Record,
         validator: RoundValidator,
     ) -> None:
-        self._environment, self._agent, self._n_arms, self._validator = environment, agent, n_arms, validator
-        self._record, self._outcome = record, (empty(size), empty(size), *record.totals)
+        self._environment = environment
+        self._agent = agent
+        self._n_arms = n_arms
+        self._validator = validator
+        self._record = record
+        self._outcome = (empty(size), empty(size), *record.totals)
         self._most_rounds = max(1, _WORK_OF_A_CALL // (n_arms * size))
 
     @staticmethod
@@ -65,7 +69,8 @@ class CompiledLoop:
             return None
         if method(environment, "refuse") or method(agent, "answer"):
             return None
-        step, player = _unless_overridden(environment, "round_kernel"), _unless_overridden(agent, "round_kernels")
+        step = _unless_overridden(environment, "round_kernel")
+        player = _unless_overridden(agent, "round_kernels")
         return CompiledLoop(step, player, problem.n_arms, size, record, validator) if step and player else None
 
     def play(self, t: int, checkpoint: int) -> int:

@@ -319,7 +319,8 @@ class Experiment:
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
         sizes = {size: declared[size] for size in ("horizon", "replications", "seed")}
-        extras, shuffled = tuple(declared["extras"]), declared.get("shuffle_arms", False)
+        extras = tuple(declared["extras"])
+        shuffled = declared.get("shuffle_arms", False)
         block = declared.get("block", 1)
         now = self.replace(**sizes, extras=extras, block=block).as_json()
         parts = ("environments", "agents", "checkpoints", "tied")

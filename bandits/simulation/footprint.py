@@ -27,8 +27,10 @@ def check_memory(label: str, environment: Environment, agent: Agent, workers: in
     problem = environment.problem
     if problem.n_arms * (problem.n_learners or 1) * (problem.context.n_features if problem.context else 1) < _FEW:
         return
-    needed, there = _bytes_of((environment, agent)), memory()
-    needs, remedy = f"{label} needs {file_size(needed)} of memory", "use fewer arms, features or learners"
+    needed = _bytes_of((environment, agent))
+    there = memory()
+    needs = f"{label} needs {file_size(needed)} of memory"
+    remedy = "use fewer arms, features or learners"
     if needed > there:
         raise BadParameter(f"{needs}, but this machine has {file_size(there)}: {remedy}")
     if workers > (fit := max(1.0, _SHARE * there / max(needed, 1))):

@@ -34,7 +34,8 @@ def options(hint: Any) -> tuple[Any, ...]:
 
 def _converted(value: Any, hint: Any) -> Any:
     """The value as the first type of the hint that it fits, or `_WRONG`. Anything fits a hint of another kind."""
-    number, arguments = isinstance(value, int | float) and not isinstance(value, bool), typing.get_args(hint)
+    number = isinstance(value, int | float) and not isinstance(value, bool)
+    arguments = typing.get_args(hint)
     if len(members := options(hint)) > 1:
         return next((fit for member in members if (fit := _converted(value, member)) is not _WRONG), _WRONG)
     if hint is float:
@@ -63,7 +64,8 @@ def _describe(hint: Any) -> str:
         return str(hint)
     depth = 1
     while (inner := next((o for a in typing.get_args(hint) for o in options(a) if _is_list(o)), None)) is not None:
-        hint, depth = inner, depth + 1
+        hint = inner
+        depth = depth + 1
     items = {(int,): "whole numbers", (str,): "words, such as [a, b]"}.get(typing.get_args(hint)[:1], "numbers")
     return f"a list of {'lists of ' * (depth - 1)}{items}"
 

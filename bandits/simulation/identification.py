@@ -23,7 +23,8 @@ def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing
         if playing[b] > 0.0:
             samples[b] = t
             if answer[b] >= 0:
-                answers[b], playing[b] = answer[b], 0.0
+                answers[b] = answer[b]
+                playing[b] = 0.0
         left += playing[b] > 0.0
     return left
 
@@ -40,15 +41,18 @@ class Answers:
 
     def __init__(self, agent: Agent, environment: Environment, size: int) -> None:
         self._ask = method(agent, "answer")
-        self._best, self._gap = method(environment, "best_single_arm"), method(environment, "gap_of")
+        self._best = method(environment, "best_single_arm")
+        self._gap = method(environment, "gap_of")
         context = environment.problem.context
         if self._best is None and (context is None or context.features is not None):  # else best for one context only
             self._best = method(environment, "best_action")
         if environment.problem.n_places is not None:  # the best list does not say which arm is best
             self._best = None
         self._n_arms = environment.problem.n_arms
-        self._answers, self._samples = np.full(size, -1), np.zeros(size, dtype=np.int64)
-        self._playing, self._left = np.ones(size), size
+        self._answers = np.full(size, -1)
+        self._samples = np.zeros(size, dtype=np.int64)
+        self._playing = np.ones(size)
+        self._left = size
         self._wrong = np.zeros(size, dtype=np.int64)
         self._answer_gap = np.zeros(size)
 

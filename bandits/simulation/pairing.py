@@ -39,7 +39,8 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         UnsupportedProblem: The agent cannot play the environment.
         BadParameter: No agent can play it as declared.
     """
-    can, traits = lookup("agent", agent.name).abilities, Traits.of(environment)
+    can = lookup("agent", agent.name).abilities
+    traits = Traits.of(environment)
     if (most := traits.most_rounds) is not None and horizon > most:
         raise BadParameter(
             f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"

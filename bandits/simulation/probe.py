@@ -65,7 +65,8 @@ class _Witness:
         return self._notes
 
     def _around(self, agent: Agent) -> Agent:
-        self._agent, self._end = agent, time.monotonic() + self.seconds
+        self._agent = agent
+        self._end = time.monotonic() + self.seconds
         self._chooses_points = Abilities.of(agent).chooses_points
         return self
 

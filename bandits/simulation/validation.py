@@ -31,9 +31,14 @@ class RoundValidator:
     """
 
     def __init__(self, problem: Problem, size: int, first: int = 0, copies: int = 1) -> None:
-        self._n_arms, self._size, self._first, self._copies = problem.n_arms, size, first, copies
+        self._n_arms = problem.n_arms
+        self._size = size
+        self._first = first
+        self._copies = copies
         self._shape = (size,) if problem.n_learners is None else (problem.n_learners, size)
-        self._n_places, self._lists, self._calls = problem.n_places, _rows(problem.lists), 0
+        self._n_places = problem.n_places
+        self._lists = _rows(problem.lists)
+        self._calls = 0
         self._action_shape = self._shape if problem.n_places is None else (problem.n_places, size)
         self._context_shape = _context_shape(problem, size)
         self._costs_shape = None if problem.budgets is None else (len(problem.budgets), size)
@@ -54,7 +59,8 @@ class RoundValidator:
             self._action = self._converted(action)
             self._flat_action = self._action.reshape(-1)  # a view: the array is contiguous
         if (at := first_invalid(self._flat_action, self._n_arms, 0 if self._n_places is None else -1)) >= 0:
-            arm, replication = self._flat_action[at], self._first + at % self._size // self._copies
+            arm = self._flat_action[at]
+            replication = self._first + at % self._size // self._copies
             raise PlayError(f"the agent chose arm {arm}, expected 0..{self._n_arms - 1} (replication {replication})")
         if self._n_places is not None and (b := _first_repeated(self._action)) >= 0:
             listed = self._action[:, b].tolist()
@@ -96,7 +102,8 @@ class RoundValidator:
                 if type(value) is not np.ndarray or value.dtype != _FLOAT or value.shape != self._shape:
                     what = f"float64 of shape {self._shape}, got {_kind(value)}"
                     raise PlayError(f"the environment's reward and regret must be {what}")
-            self._reward, self._regret = reward, regret
+            self._reward = reward
+            self._regret = regret
             if (shape := self._costs_shape) is not None and getattr(feedback.costs, "shape", None) != shape:
                 raise PlayError(
                     f"the environment has budgets, so its feedback must include costs= of shape {shape}, got "

@@ -58,7 +58,8 @@ class Lane(NamedTuple):
 
 def new_bases(n_arms: int, size: int) -> Bases:
     """State of lanes that have solved nothing: no play is basic."""
-    shape, counts = (size, 2, n_arms), np.zeros((2, size), dtype=np.int64)
+    shape = (size, 2, n_arms)
+    counts = np.zeros((2, size), dtype=np.int64)
     return Bases(np.zeros(shape), np.zeros(shape, np.uint32), np.zeros((*shape, n_arms)), counts[0], counts[1])
 
 
@@ -68,7 +69,8 @@ def write_loads(lane: Lane, s: int, k: int, values: FloatArray, out: FloatArray)
     for j in range(out.size):
         out[j] = 0.0
     for i in range(k):
-        value, row = values[i], lane.matrix[s, lane.basic[s, i]]
+        value = values[i]
+        row = lane.matrix[s, lane.basic[s, i]]
         if value != 0.0:
             for j in range(out.size):
                 out[j] += value * row[j]
@@ -80,7 +82,8 @@ def write_values(lane: Lane, s: int, k: int, loads: FloatArray, out: FloatArray)
     for j in range(k):
         out[j] = 0.0
     for i in range(k):
-        load, row = loads[lane.basic[1 - s, i]], lane.inverse[s, i]
+        load = loads[lane.basic[1 - s, i]]
+        row = lane.inverse[s, i]
         if load != 0.0:
             for j in range(k):
                 out[j] += load * row[j]
@@ -89,7 +92,9 @@ def write_values(lane: Lane, s: int, k: int, loads: FloatArray, out: FloatArray)
 @lean_kernel
 def evaluate(lane: Lane, s: int, k: int) -> None:
     """Write the basic solution of side s, and the slack of its constraints."""
-    slack, bound, sign = lane.slack[s], lane.bound[s], 1.0 - 2.0 * s
+    slack = lane.slack[s]
+    bound = lane.bound[s]
+    sign = 1.0 - 2.0 * s
     write_values(lane, s, k, bound, lane.value[s])
     write_loads(lane, s, k, lane.value[s], slack)
     for j in range(slack.size):
@@ -101,14 +106,20 @@ def evaluate(lane: Lane, s: int, k: int) -> None:
 @lean_kernel
 def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
     """The position of the most negative variable of side s, or else its most violated constraint; the other is -1."""
-    value, slack, bound = lane.value[s], lane.slack[s], lane.bound[s]
-    position, constraint, worst = -1, -1, 0.0
+    value = lane.value[s]
+    slack = lane.slack[s]
+    bound = lane.bound[s]
+    position = -1
+    constraint = -1
+    worst = 0.0
     for i in range(k):
         if value[i] < worst and value[i] < -_ROUNDING * abs(bound[lane.basic[s, i]]):
-            position, worst = i, value[i]
+            position = i
+            worst = value[i]
     for j in range(slack.size if position < 0 else 0):
         if slack[j] < worst and slack[j] < -_ROUNDING * abs(bound[j]):
-            constraint, worst = j, slack[j]
+            constraint = j
+            worst = slack[j]
     return position, constraint
 
 
@@ -121,13 +132,18 @@ def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tu
         length of the step, infinite if nothing stops it.
     """
     value, slack = lane.value[s], lane.slack[s]
-    position, constraint, length = -1, -1, np.inf
+    position = -1
+    constraint = -1
+    length = np.inf
     for j in range(slack.size):
         if (shrink[j] > _SMALLEST_PIVOT) & (slack[j] < length * shrink[j]):
-            constraint, length = j, max(slack[j], 0.0) / shrink[j]
+            constraint = j
+            length = max(slack[j], 0.0) / shrink[j]
     for i in range(k):
         if (fall[i] > _SMALLEST_PIVOT) & (value[i] < length * fall[i]):
-            position, constraint, length = i, -1, max(value[i], 0.0) / fall[i]
+            position = i
+            constraint = -1
+            length = max(value[i], 0.0) / fall[i]
     for j in range(slack.size):
         slack[j] -= length * shrink[j]
     for i in range(k):
@@ -156,8 +172,14 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
     Returns:
         The new k, or -1 if the other side is unbounded.
     """
-    o, sign, basic, inverse = 1 - s, 2.0 * s - 1.0, lane.basic, lane.inverse
-    fall, column, shrink, row = lane.scratch[0], lane.scratch[1], lane.scratch[2], lane.scratch[3]
+    o = 1 - s
+    sign = 2.0 * s - 1.0
+    basic = lane.basic
+    inverse = lane.inverse
+    fall = lane.scratch[0]
+    column = lane.scratch[1]
+    shrink = lane.scratch[2]
+    row = lane.scratch[3]
     if tightens >= 0:
         write_values(lane, o, k, lane.matrix[o, tightens], fall)
     else:
@@ -193,7 +215,8 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         for j in range(k):
             inverse[o, i, j] = inverse[s, j, i] = row[j]
     if tightens >= 0:
-        basic[o, r], lane.value[o, r] = tightens, length
+        basic[o, r] = tightens
+        lane.value[o, r] = length
         for j in range(k):
             inverse[o, j, r] = inverse[s, r, j] = (-column[j] if grows else column[j]) / pivot
     if grows:
@@ -229,14 +252,20 @@ def repair(lane: Lane, s: int, k: int) -> tuple[int, int]:
 @lean_kernel
 def certified(lane: Lane, k: int) -> bool:
     """Whether the solutions of both sides are feasible and of equal worth, computed from the matrix itself."""
-    load, good, gap, worth = lane.scratch[0], True, 0.0, 0.0
+    load = lane.scratch[0]
+    good = True
+    gap = 0.0
+    worth = 0.0
     write_values(lane, 1, k, lane.bound[1], lane.value[1])
     for s in range(2):
-        value, bound, sign = lane.value[s], lane.bound[s], 1.0 - 2.0 * s
+        value = lane.value[s]
+        bound = lane.bound[s]
+        sign = 1.0 - 2.0 * s
         for i in range(k):
             value[i] = max(value[i], 0.0)
             term = value[i] * lane.bound[1 - s, lane.basic[s, i]]
-            gap, worth = gap + sign * term, worth + term
+            gap = gap + sign * term
+            worth = worth + term
         write_loads(lane, s, k, value, load)
         for j in range(load.size):
             good &= sign * (load[j] - bound[j]) >= -_TOLERANCE * abs(bound[j])
@@ -263,10 +292,14 @@ def solve_by_bases(
     means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Like `simplex_batch.solve_listed`, with the matrix of both sides (2, K, K); FAILED lanes are left to that."""
-    n_arms, worst = means.shape[0], SOLVED
-    value, slack, scratch = np.empty((2, n_arms)), np.empty((2, n_arms)), np.empty((4, n_arms))
+    n_arms = means.shape[0]
+    worst = SOLVED
+    value = np.empty((2, n_arms))
+    slack = np.empty((2, n_arms))
+    scratch = np.empty((4, n_arms))
     for n in range(lanes.size):
-        b, finite = lanes[n], True
+        b = lanes[n]
+        finite = True
         for j in range(n_arms):
             block.mean[j, 0] = means[j, b]
             finite &= abs(means[j, b]) < np.inf
@@ -281,7 +314,8 @@ def solve_by_bases(
                 k, steps = repair(lane, s, k)
                 bases.exchanges[b] += steps
             if k >= 0 and certified(lane, k):
-                bases.size[b], status[n] = k, RESTARTED if attempt else SOLVED
+                bases.size[b] = k
+                status[n] = RESTARTED if attempt else SOLVED
                 for j in range(n_arms):
                     allocation[j, b] = 0.0
                 for i in range(k):

@@ -18,7 +18,8 @@ __all__ = ["best_assortment"]
 def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> None:
     """Write the best list of each lane into (M, B)."""
     n_arms, n_places = attraction.shape[0], best.shape[0]
-    gain, listed = np.empty(n_arms), np.empty(n_places, dtype=np.int64)
+    gain = np.empty(n_arms)
+    listed = np.empty(n_places, dtype=np.int64)
     for b in range(best.shape[1]):
         most, better = 0.0, True
         best[:, b] = -1

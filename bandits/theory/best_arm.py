@@ -75,7 +75,8 @@ def share(best: float, mean: float, y: float, sd: float, precision: float) -> fl
 @inline
 def balance(mean: FloatArray, b: int, best: int, y: float, sd: float, precision: float, x: FloatArray) -> float:
     """Write every arm's x for the value y, and return the sum that must be 1."""
-    total, largest = 0.0, inside(mean[best, b], sd)
+    total = 0.0
+    largest = inside(mean[best, b], sd)
     for k in range(x.size):
         x[k] = 1.0
         if k != best:
@@ -101,7 +102,8 @@ def optimal_weights(
     for b in range(mean.shape[1]):
         if answer[b] >= 0:
             continue
-        best, nearest = 0, np.inf
+        best = 0
+        nearest = np.inf
         for k in range(1, n_arms):
             best = k if mean[k, b] > mean[best, b] else best
         for k in range(n_arms):
@@ -116,7 +118,8 @@ def optimal_weights(
                 weights[k, b] = x[k] / ties
             continue
         least = 1.0 / nearest
-        before, now = 2.0 * least, (1.0 + np.sqrt(n_arms - 1.0)) * least * 1.01
+        before = 2.0 * least
+        now = (1.0 + np.sqrt(n_arms - 1.0)) * least * 1.01
         height = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / before, sd, precision, x)) - 1.0
         for _ in range(60):
             new = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / now, sd, precision, x)) - 1.0
@@ -143,9 +146,12 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
         T* is infinite if several arms are the best.
     """
     mean = np.ascontiguousarray(means, dtype=np.float64)[:, None]
-    weights, noise = np.empty_like(mean), 0.0 if sd is None else float(sd)
+    weights = np.empty_like(mean)
+    noise = 0.0 if sd is None else float(sd)
     optimal_weights(mean, noise, np.full(1, -1), 1e-11, np.empty(len(mean)), weights)
-    w, best, least = weights[:, 0], int(mean.argmax()), math.inf
+    w = weights[:, 0]
+    best = int(mean.argmax())
+    least = math.inf
     for k in range(len(w)):
         if k != best:
             m = (w[best] * mean[best, 0] + w[k] * mean[k, 0]) / (w[best] + w[k])

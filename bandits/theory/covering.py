@@ -25,9 +25,11 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
     column_scale = power_of_2(1.0 / cost)
     row_scale = power_of_2(1.0 / (matrix * column_scale).max(axis=1))
     scaled = np.ascontiguousarray(matrix * row_scale[:, None] * column_scale)
-    lower, rates = np.concatenate([np.zeros(n), need * row_scale]), np.concatenate([cost * column_scale, np.zeros(m)])
+    lower = np.concatenate([np.zeros(n), need * row_scale])
+    rates = np.concatenate([cost * column_scale, np.zeros(m)])
     unit = power_of_2(lower.max())
-    work, age = simplex.new_work(m, n), np.array([-1, 0])
+    work = simplex.new_work(m, n)
+    age = np.array([-1, 0])
     if simplex.solve_in_work(scaled, np.ascontiguousarray(scaled.T), lower / unit, rates, age, work) == simplex.FAILED:
         return None
     return work.c * column_scale * unit, work.y * row_scale
@@ -43,11 +45,13 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
     tight = {"primal_feasibility_tolerance": 1e-10, "dual_feasibility_tolerance": 1e-10}
     rates = matrix / cost
     for scale in (rates.max(axis=1), need):
-        scaled, wanted = rates / scale[:, None], need / scale
+        scaled = rates / scale[:, None]
+        wanted = need / scale
         unit = np.median(wanted)
         result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
         if result.status == 0:
-            c, y = np.maximum(result.x, 0.0) * unit, np.maximum(-result.ineqlin.marginals, 0.0)
+            c = np.maximum(result.x, 0.0) * unit
+            y = np.maximum(-result.ineqlin.marginals, 0.0)
             with np.errstate(divide="ignore", invalid="ignore"):
                 c, y = c / min(1.0, (scaled @ c / wanted).min()), y / max(1.0, (y @ scaled).max())  # feasible, both
             if abs(c.sum() - y @ wanted) <= _TOLERANCE * c.sum() < math.inf:
@@ -62,27 +66,35 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
     """
     m, n = matrix.shape
     exact = np.vectorize(Fraction, otypes=[object])
-    tableau, lower, rates = exact(matrix), exact(np.append(np.zeros(n), need)), exact(np.append(cost, np.zeros(m)))
-    basic, nonbasic = np.arange(n, n + m), np.arange(n)
+    tableau = exact(matrix)
+    lower = exact(np.append(np.zeros(n), need))
+    rates = exact(np.append(cost, np.zeros(m)))
+    basic = np.arange(n, n + m)
+    nonbasic = np.arange(n)
     while True:
-        x, d = tableau @ lower[nonbasic], rates[nonbasic] + rates[basic] @ tableau
+        x = tableau @ lower[nonbasic]
+        d = rates[nonbasic] + rates[basic] @ tableau
         short = np.flatnonzero(x < lower[basic])
         if not short.size:
             break
         p = short[basic[short].argmin()]
         q = min(np.flatnonzero(tableau[p] > 0), key=lambda j: (d[j] / tableau[p, j], nonbasic[j]))
-        row, column = -tableau[p] / tableau[p, q], tableau[:, q].copy()
-        row[q], tableau[:, q] = 1 / tableau[p, q], 0
+        row = -tableau[p] / tableau[p, q]
+        column = tableau[:, q].copy()
+        row[q] = 1 / tableau[p, q]
+        tableau[:, q] = 0
         tableau += np.outer(column, row)
         tableau[p], basic[p], nonbasic[q] = row, nonbasic[q], basic[p]
     values, prices = np.zeros((2, n + m))
-    values[basic], prices[nonbasic] = x, d
+    values[basic] = x
+    prices[nonbasic] = d
     return values[:n], prices[n:]
 
 
 def balance(matrix: FloatArray) -> tuple[FloatArray, FloatArray]:
     """Powers of 2 for rows and columns that bring the entries near 1: geometric means of the extremes, three times."""
-    row, column = np.ones(matrix.shape[0]), np.ones(matrix.shape[1])
+    row = np.ones(matrix.shape[0])
+    column = np.ones(matrix.shape[1])
     for _ in range(3):
         for axis, scale in ((1, row), (0, column)):
             entries = matrix * row[:, None] * column

@@ -104,7 +104,8 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> Inform
     if kind == "graves_lai" and free.sum() > 1:
         unseen |= free & ~(precision[free] > 0).any(axis=0) & np.isfinite(precision).all(axis=0)
     if unseen.any():
-        nothing, binding = np.full(n, np.nan), tuple(np.flatnonzero(unseen).tolist())
+        nothing = np.full(n, np.nan)
+        binding = tuple(np.flatnonzero(unseen).tolist())
         return InformationBound(math.inf, nothing, nothing, binding, kind, "infinite", "none")
     gap_unit = power_of_2(gap.max())
     gap /= gap_unit
@@ -198,7 +199,9 @@ class WarmSimplex:
         _check_kind(kind)
         k = precision.shape[0]
         self.solves = self.restarts = self.rescued = 0
-        self._precision, self._gap_floor, self._exact = precision, gap_floor, kind == "graves_lai"
+        self._precision = precision
+        self._gap_floor = gap_floor
+        self._exact = kind == "graves_lai"
         self._wanted = (np.isfinite(precision).all(axis=0) & (precision > 0).any(axis=0)).astype(np.float64)
         finite = np.where(np.isfinite(precision), precision, 0.0).T
         row_scale, column_scale = balance(finite)
@@ -281,7 +284,8 @@ class _Exploration:
         finite = np.isfinite(precision).all(axis=0)
         seen = (precision[free] > 0).any(axis=0)
         several = int(free.sum()) > 1
-        self.gap, self.least = gap, float(gap[~free].min())
+        self.gap = gap
+        self.least = float(gap[~free].min())
         self.rows = np.flatnonzero(finite & ~seen & ~(free if several else np.False_) & wanted)
         self.columns = np.flatnonzero(~free)
         self.leader = int(free.argmax())
@@ -317,7 +321,8 @@ class _Exploration:
 
     def _at(self, growth: float, others: IntArray) -> _Point:
         """The solution at ``u = (1 + growth) 2 / Dmin^2``; ``others`` are the rows but the leader's."""
-        unit, u = 2.0 / self.least**2, 2.0 / self.least**2 * (1.0 + growth)
+        unit = 2.0 / self.least**2
+        u = 2.0 / self.least**2 * (1.0 + growth)
         gap = self.gap[others]
         excess = (gap - self.least) * (gap + self.least) / self.least**2 + growth / (1.0 + growth)
         self.need[others] = unit / excess

@@ -32,7 +32,8 @@ class InstanceBound:
     def __init__(
         self, means: Sequence[float], sigma: Sequence[Sequence[float]], kind: Kind, horizon: int | None
     ) -> None:
-        self.means, self.horizon = means, horizon
+        self.means = means
+        self.horizon = horizon
         try:
             self.exact = lower_bound(means, sigma, "graves_lai")
             self.bound = lower_bound(means, sigma) if kind == "lp" else self.exact
@@ -57,7 +58,8 @@ class InstanceBound:
 
     def parts(self) -> Parts:
         """The allocation, arm by arm, and below it the bound itself."""
-        bound, exact = self.bound, self.exact.value
+        bound = self.bound
+        exact = self.exact.value
         yield self._table()
         yield f"regret per ln T    {number(bound.value, 8)}  ({KINDS[bound.kind]}; solver: {bound.solver})"
         if exact != bound.value:
@@ -76,7 +78,8 @@ class InstanceBound:
         return math.inf if self.bound.status == "infinite" else self.bound.value * math.log(self.horizon or 1)
 
     def _table(self) -> TextTable:
-        bound, best = self.bound, max(self.means)
+        bound = self.bound
+        best = max(self.means)
         scales = {"plays per ln T": 1.0}
         if self.horizon:
             scales[f"plays by T = {self.horizon:,}"] = math.log(self.horizon)

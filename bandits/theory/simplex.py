@@ -29,7 +29,10 @@ LabelArray = NDArray[np.uint32]  # unsigned: an index that cannot be negative ne
 
 __all__ = ["FAILED", "INVALID", "RESTARTED", "SOLVED", "LabelArray", "Work", "new_work"]
 
-SOLVED, RESTARTED, FAILED, INVALID = 0, 1, 2, 3
+SOLVED = 0
+RESTARTED = 1
+FAILED = 2
+INVALID = 3
 
 _TOLERANCE = 1e-9  # of the certificate: relative, per row of the primal and of the dual program, and of their gap
 _ROUNDING = 1e-12  # what counts as rounding in a sum, relative to the sum of the magnitudes
@@ -58,8 +61,12 @@ class Work(NamedTuple):
 @kernel
 def new_work(m: int, n: int) -> Work:
     """Arrays without content: the first `solve_in_work` in them needs a negative age."""
-    basic, nonbasic = np.empty(m, dtype=np.uint32), np.empty(n, dtype=np.uint32)
-    x, d, c, y = np.empty(m), np.empty(n), np.empty(n), np.empty(m)
+    basic = np.empty(m, dtype=np.uint32)
+    nonbasic = np.empty(n, dtype=np.uint32)
+    x = np.empty(m)
+    d = np.empty(n)
+    c = np.empty(n)
+    y = np.empty(m)
     return Work(np.empty((m, n)), basic, nonbasic, x, d, c, y, np.empty(m + n), np.empty(max(m, n)))
 
 
@@ -87,7 +94,11 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     Returns:
         Row furthest below its bound by more than rounding, or the one of the lowest label; -1 where there is none.
     """
-    tableau, basic, nonbasic, x, weight = work.tableau, work.basic, work.nonbasic, work.x, work.scratch
+    tableau = work.tableau
+    basic = work.basic
+    nonbasic = work.nonbasic
+    x = work.x
+    weight = work.scratch
     m, n = tableau.shape
     for i in range(m):
         x[i] = 0.0
@@ -116,7 +127,11 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
     Returns:
         Column of the most negative price beyond rounding, or the one of the lowest label; -1 where there is none.
     """
-    tableau, basic, nonbasic, d, weight = work.tableau, work.basic, work.nonbasic, work.d, work.scratch
+    tableau = work.tableau
+    basic = work.basic
+    nonbasic = work.nonbasic
+    d = work.d
+    weight = work.scratch
     m, n = tableau.shape
     for q in range(n):
         d[q] = cost[nonbasic[q]]
@@ -133,14 +148,16 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
             for i in range(m):
                 size += abs(tableau[i, q]) * weight[i]
             if -d[q] > _ROUNDING * size:
-                p, worst = q, d[q]
+                p = q
+                worst = d[q]
     return p
 
 
 @kernel
 def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: int, lowest: bool) -> int:
     """Column that can raise row p at the least price per unit; the largest pivot, or lowest label, wins a tie."""
-    q, best = -1, np.inf
+    q = -1
+    best = np.inf
     for j in range(nonbasic.size):
         pivot = tableau[p, j]
         if pivot > _SMALLEST_PIVOT:
@@ -154,7 +171,8 @@ def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: i
 @kernel
 def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: FloatArray, q: int, lowest: bool) -> int:
     """Row that meets its bound first as column q grows; the largest pivot, or lowest label, wins a tie."""
-    p, best = -1, np.inf
+    p = -1
+    best = np.inf
     for i in range(basic.size):
         pivot = -tableau[i, q]
         if pivot > _SMALLEST_PIVOT:
@@ -172,7 +190,11 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
     Where values and prices are both out of bounds, the costs are shifted so that no price is negative until the values
     are in order. Largest coefficient first; Bland's rule in the second half of the steps, against cycling.
     """
-    tableau, basic, nonbasic, d, rates = work.tableau, work.basic, work.nonbasic, work.d, work.rates
+    tableau = work.tableau
+    basic = work.basic
+    nonbasic = work.nonbasic
+    d = work.d
+    rates = work.rates
     limit = 20 * (basic.size + nonbasic.size) + 20
     copy_vector(cost, rates)
     is_shifted = False
@@ -207,8 +229,12 @@ def certified(matrix: FloatArray, transposed: FloatArray, lower: FloatArray, cos
     Columns of cost 0 are free: they are left out of c, and no row with a need may have an entry there.
     """
     m, n = matrix.shape
-    c, y, load = work.c, work.y, work.scratch
-    good, spent, earned = True, 0.0, 0.0
+    c = work.c
+    y = work.y
+    load = work.scratch
+    good = True
+    spent = 0.0
+    earned = 0.0
     for i in range(n):
         c[i] = 0.0
     for j in range(m):

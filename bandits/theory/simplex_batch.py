@@ -138,12 +138,20 @@ def blind_slope(
 @lean_kernel
 def prepare(program: Program, block: Block) -> None:
     """Write the programs of a block from its means."""
-    mean, gap, lower, cost, leader, floor = block.mean, block.gap, block.lower, block.cost, block.leader, block.floor
+    mean = block.mean
+    gap = block.gap
+    lower = block.lower
+    cost = block.cost
+    leader = block.leader
+    floor = block.floor
     k, width = gap.shape
-    top, low, least = block.scratch[0, 0], block.scratch[0, 1], block.scratch[0, 2]
+    top = block.scratch[0, 0]
+    low = block.scratch[0, 1]
+    least = block.scratch[0, 2]
     argmax(mean, leader, top)
     for s in range(width):
-        low[s], least[s] = top[s], np.inf
+        low[s] = top[s]
+        least[s] = np.inf
     for i in range(k):
         for s in range(width):
             low[s] = mean[i, s] if mean[i, s] < low[s] else low[s]
@@ -184,12 +192,15 @@ def sort_tableaus(state: State, number: int, front: State, order: LabelArray) ->
         front.age[lane, 0], front.age[lane, 1] = state.age[lane, 0], state.age[lane, 1]
         rows = columns = 0
         for i in range(k):
-            row, column = state.basic[number, i, s], state.nonbasic[number, i, s]
+            row = state.basic[number, i, s]
+            column = state.nonbasic[number, i, s]
             at = rows if row < k else k - 1 - (i - rows)  # the others fill up from the end
-            order[0, at], front.basic[number, at, s] = i, row
+            order[0, at] = i
+            front.basic[number, at, s] = row
             rows += int(row < k)
             at = columns if column >= k else k - 1 - (i - columns)
-            order[1, at], front.nonbasic[number, at, s] = i, column
+            order[1, at] = i
+            front.nonbasic[number, at, s] = column
             columns += int(column >= k)
         for i in range(rows):
             for q in range(columns):
@@ -199,9 +210,18 @@ def sort_tableaus(state: State, number: int, front: State, order: LabelArray) ->
 @lean_kernel
 def recheck(program: Program, front: State, number: int, block: Block) -> None:
     """Write the basic solution that each lane's last tableau, sorted, gives now, and if it is proved."""
-    tableau, basic, nonbasic = front.tableau[number], front.basic[number], front.nonbasic[number]
-    lower, cost, solution, proved, scratch = block.lower, block.cost, block.solution, block.proved, block.scratch
-    x, d, bound, rate = scratch[0], scratch[1], scratch[2], scratch[3]
+    tableau = front.tableau[number]
+    basic = front.basic[number]
+    nonbasic = front.nonbasic[number]
+    lower = block.lower
+    cost = block.cost
+    solution = block.solution
+    proved = block.proved
+    scratch = block.scratch
+    x = scratch[0]
+    d = scratch[1]
+    bound = scratch[2]
+    rate = scratch[3]
     k, width = basic.shape
     used = 0  # rows in which some lane has a play
     for i in range(k):
@@ -229,9 +249,14 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
         for s in range(width):
             solution[basic[i, s], s] = x[i, s]
             solution[nonbasic[i, s], s] = d[i, s]
-    spent, earned, load, price = x[0], x[1], x[2], x[3]
+    spent = x[0]
+    earned = x[1]
+    load = x[2]
+    price = x[3]
     for s in range(width):
-        spent[s], earned[s], proved[s] = 0.0, 0.0, 1.0
+        spent[s] = 0.0
+        earned[s] = 0.0
+        proved[s] = 1.0
     for j in range(k):
         for s in range(width):  # one loop for both would have too many arrays to be vectorised
             spent[s] += cost[j, s] * solution[j, s]
@@ -262,16 +287,21 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
     Where the leader does not see itself, and the program is to be exact, its information is bisected.
     """
     number, s = divmod(lane, block.leader.size)
-    gap, lower, cost = block.gap[:, s].copy(), block.lower[:, s].copy(), block.cost[:, s].copy()
+    gap = block.gap[:, s].copy()
+    lower = block.lower[:, s].copy()
+    cost = block.cost[:, s].copy()
     leader, age = block.leader[s], state.age[lane]
     least = gap[leader]
     blind = program.exact and program.unseen[leader, leader] > 0.0
-    open_row, row_scale = program.unseen[leader], program.row_scale
+    open_row = program.unseen[leader]
+    row_scale = program.row_scale
     if age[0] >= 0:
         copy_matrix(state.tableau[number, :, :, s], work.tableau)
         copy_vector(state.basic[number, :, s], work.basic)
         copy_vector(state.nonbasic[number, :, s], work.nonbasic)
-    status, left, right = SOLVED, -37.0, 37.0
+    status = SOLVED
+    left = -37.0
+    right = 37.0
     for step in range(1 + _BISECTIONS if blind else 1):  # the first at the least information that the leader can have
         growth = exp(0.5 * (left + right)) if step else 0.0
         if blind and not write_blind_needs(growth, leader, gap, least, open_row, row_scale, lower):
@@ -308,8 +338,11 @@ def solve_listed(
     """
     front, block = room
     k, width = block.mean.shape
-    mean, work, order = block.mean, new_work(k, k), np.empty((2, k), dtype=np.uint32)
-    prepared, worst = -1, SOLVED
+    mean = block.mean
+    work = new_work(k, k)
+    order = np.empty((2, k), dtype=np.uint32)
+    prepared = -1
+    worst = SOLVED
     for n in range(lanes.size):
         lane = lanes[n]
         if not 0 <= prepared * width <= lane < (prepared + 1) * width:

@@ -19,10 +19,13 @@ __all__ = ["best_plan"]
 @kernel
 def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: FloatArray) -> int:
     """Write the plan of each lane; returns the first whose program has no certified solution, or -1."""
-    n_arms, n = value.shape[0], cost.shape[0] + 1
-    matrix, transposed = np.empty((n_arms, n)), np.empty((n, n_arms))
+    n_arms = value.shape[0]
+    n = cost.shape[0] + 1
+    matrix = np.empty((n_arms, n))
+    transposed = np.empty((n, n_arms))
     lower, price = np.zeros(n + n_arms), np.zeros(n + n_arms)
-    work, age = simplex.new_work(n_arms, n), np.zeros(2, dtype=np.int64)
+    work = simplex.new_work(n_arms, n)
+    age = np.zeros(2, dtype=np.int64)
     for b in range(value.shape[1]):
         for k in range(n_arms):
             for j in range(n):

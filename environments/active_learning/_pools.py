@@ -15,7 +15,9 @@ from ..contextual._data import labelled
 
 __all__ = ["Pool", "digits", "made"]
 
-GROUPS, OF_EACH, FAILING = 24, 25, 4
+GROUPS = 24
+OF_EACH = 25
+FAILING = 4
 SIMILAR = 100  # images of a digit, which the classifier of "digits" has not seen
 
 
@@ -35,7 +37,8 @@ class Pool(NamedTuple):
 
 def made(streams: Streams) -> Pool:
     """Groups of similar items, some of which the classifier gets wrong: other ones in each replication."""
-    n, alike = GROUPS * OF_EACH, Streams(streams.seed, GROUPS).instance
+    n = GROUPS * OF_EACH
+    alike = Streams(streams.seed, GROUPS).instance
     group = np.arange(n) % GROUPS
     features = alike.normals(1, 5)[:, group] + 0.25 * Streams(streams.seed, n).instance.normals(2, 5)
     failing = streams.instance.permutation(3, GROUPS)[:FAILING]
@@ -59,6 +62,7 @@ def digits(seed: int) -> Pool:
         away = cdist(images[of_digit[:1]], images[of_digit])[0]
         unseen[of_digit[np.argsort(away, kind="stable")[:SIMILAR]]] = True
     half = len(order) // 2
-    learnt, pool = order[:half][~unseen[order[:half]]], order[half:][: GROUPS * OF_EACH]
+    learnt = order[:half][~unseen[order[:half]]]
+    pool = order[half:][: GROUPS * OF_EACH]
     guesses = numbers[learnt[cdist(images[pool], images[learnt], "sqeuclidean").argmin(axis=1)]]
     return Pool(images[pool], (guesses != numbers[pool])[:, None], guesses.astype(np.int64))

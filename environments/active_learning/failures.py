@@ -82,8 +82,10 @@ class Failures(FromTable):
         if is_file(data):
             names = None if features is None else tuple(features)
             table = _guesses(data, digest, decimal, label, guess, right, names)
-            checked, self.note = table.checked, table.note
-            items, wrong = table.features[checked], table.wrong[checked, None] == 1.0
+            checked = table.checked
+            self.note = table.note
+            items = table.features[checked]
+            wrong = table.wrong[checked, None] == 1.0
             guesses = None if table.guesses is None else table.guesses[checked]
             if not wrong.any():
                 raise ValueError(f"{data} has no error among {wrong.size} checked predictions, expected at least one")
@@ -97,7 +99,8 @@ class Failures(FromTable):
         self.patterns = [[group for group in groups_of(links, errors) if len(group) >= FEWEST] for errors in wrong.T]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
-        self._lane, self._unknown = np.arange(streams.size), np.full(streams.size, np.nan)
+        self._lane = np.arange(streams.size)
+        self._unknown = np.full(streams.size, np.nan)
         self.most_rounds = len(self.wrong)
         self.problem = Problem(
             n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._away

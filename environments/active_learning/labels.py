@@ -37,7 +37,8 @@ __all__ = ["Labels"]
 def spring(side: int) -> tuple[FloatArray, FloatArray]:
     """Items on a square, (side^2, 2), and their labels, by the classical method of Runge and Kutta."""
     k, w = (grid.ravel() for grid in np.meshgrid(np.linspace(1, 3, side), np.linspace(0, 2, side), indexing="ij"))
-    state, h = np.stack([np.full(k.size, 0.5), np.zeros(k.size)]), 0.02
+    state = np.stack([np.full(k.size, 0.5), np.zeros(k.size)])
+    h = 0.02
     highest = state[0].copy()
 
     def change(t: float, now: FloatArray) -> FloatArray:
@@ -107,7 +108,9 @@ class Labels(FromTable):
             items, self._labels = spring(side)
         else:
             raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
-        self._noise, self._sd, self._agent = streams.reward, sd, None
+        self._noise = streams.reward
+        self._sd = sd
+        self._agent = None
         self._unknown = np.full(streams.size, np.nan)
         self.problem = Problem(n_arms=len(items), feedback="label", arm_values=items)
 

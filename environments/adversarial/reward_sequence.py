@@ -96,7 +96,8 @@ class RewardSequence(_Adversary):
             raise ValueError("give the table in one way: rewards=[[...], ...], or data= and its columns=")
         super().__init__(streams, table.shape[1], reward_range(table.min(), table.max(), interval), bernoulli)
         table = np.tile(table, (at_least("repeat", repeat, 1), 1))
-        self._table, self.most_rounds = table, len(table)
+        self._table = table
+        self.most_rounds = len(table)
         self._totals = np.cumsum(np.vstack([np.zeros(table.shape[1]), table]), axis=0)  # after 0, 1, ... rounds
         self._gains = _gain(self._totals[:-1].T, table.T)
         self._best = np.full(streams.size, self._totals[-1].argmax())
@@ -129,7 +130,8 @@ class _Adaptive(_Adversary):
 
     def __init__(self, streams: Streams, *, bernoulli: bool = False) -> None:
         super().__init__(streams, *self.declared[1:], bernoulli)
-        self._totals, self._lane = np.zeros((self.problem.n_arms, streams.size)), np.arange(streams.size)
+        self._totals = np.zeros((self.problem.n_arms, streams.size))
+        self._lane = np.arange(streams.size)
 
     def begin(self, horizon: int) -> None:
         """Make room for the history."""

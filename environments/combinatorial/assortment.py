@@ -62,7 +62,8 @@ class Assortment(Lists):
         within("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
         worth = prices_of(prices, len(values), "article")
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
-        self._prices, self._noise = worth, streams.reward
+        self._prices = worth
+        self._noise = streams.reward
         self._best = best_assortment(self._attraction, worth, n_places)
         self._most = self._brings(self._best, self._chances(self._best))
         self.problem = Problem(n_arms=len(values), n_places=n_places, prices=worth, reward_range=(0.0, 1.0))
@@ -81,6 +82,7 @@ class Assortment(Lists):
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a list (M, B): the reward is the price of what was bought, and ``observations`` has a 1 there."""
         chance = self._chances(action)
-        up_to, draw = np.cumsum(chance, axis=0), self._noise.uniform(t)
+        up_to = np.cumsum(chance, axis=0)
+        draw = self._noise.uniform(t)
         bought = ((draw < up_to) & (draw >= up_to - chance)).astype(np.float64)
         return self._feedback(action, self._brings(action, chance), self._brings(action, bought), bought)

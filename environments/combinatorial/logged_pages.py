@@ -69,7 +69,8 @@ class LoggedPages(FromTable):
     ) -> None:
         self._log = log = page_log(data, action, reward, propensity, position, digest, decimal)
         self._add_to_note(log.arms.note)
-        n_places, n_arms = len(log.places), len(log.arms.arms)
+        n_places = len(log.places)
+        n_arms = len(log.arms.arms)
         self._replays = [Replay(log.pairs, streams) for _ in range(n_places)]
         self._total, self._used = np.zeros((2, streams.size))
         self.most_rounds = log.rounds
@@ -80,7 +81,8 @@ class LoggedPages(FromTable):
         pairs = self._log.pairs
         shown = np.full(action.shape, np.nan)
         for place, replay in enumerate(self._replays):
-            filled, wanted = action[place] >= 0, place * self.problem.n_arms + action[place]
+            filled = action[place] >= 0
+            wanted = place * self.problem.n_arms + action[place]
             replay.advance()
             replay.advance(np.where(filled, wanted, pairs.action[replay.row]), skip=True)
             reward = np.where(filled, pairs.reward[replay.row], 0.0)

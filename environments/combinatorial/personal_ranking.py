@@ -61,7 +61,8 @@ class PersonalRanking(Ranking):
         unknown = [0.0] * at_least("n_arms", n_arms, 1)  # until the first visitor comes
         super().__init__(streams, clicks=clicks, n_places=n_places, attraction=unknown, looks=looks, stays=stays)
         self._parameter = most * streams.instance.uniforms(0, n_features)
-        self._visitors, self._shape = streams.context, (n_features, n_arms, streams.size)
+        self._visitors = streams.context
+        self._shape = (n_features, n_arms, streams.size)
         norm = float(most * np.sqrt(n_features))
         context = Context(
             n_features=n_features, per_arm=True, feature_norm=1.0, feature_range=(0.0, 1.0), parameter_norm=norm

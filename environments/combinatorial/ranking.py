@@ -73,12 +73,14 @@ class Ranking(Lists):
                 raise ValueError(
                     f"{name} applies only to clicks='{kind}', got clicks='{clicks}'. Change clicks, or remove {name}."
                 )
-        self._clicks, self._looks = clicks, _by_place("looks", looks, n_places)
+        self._clicks = clicks
+        self._looks = _by_place("looks", looks, n_places)
         leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
         self._leaves = _by_place("1 - stays", leaves.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
         self._most = self._value(self._best)
-        self._noise, self._draws = streams.reward, empty((2 * n_places, streams.size))
+        self._noise = streams.reward
+        self._draws = empty((2 * n_places, streams.size))
         self.problem = Problem(
             n_arms=len(self.means),
             n_places=n_places,
@@ -99,7 +101,8 @@ class Ranking(Lists):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a slate (M, B); ``observations`` is 1 for a click, and NaN at positions not known to be examined."""
-        draws, n = uniforms_of_places(self._noise, t, self._draws), len(action)
+        draws = uniforms_of_places(self._noise, t, self._draws)
+        n = len(action)
         attractive = draws[:n] < at_places(self.means, action)
         if self._clicks == "anywhere":
             shown = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
@@ -121,7 +124,8 @@ class Ranking(Lists):
         """
         if self._clicks == "several" or (self.means != self.means[:, :1]).any():
             return None
-        falling, n = np.sort(self.means[:, 0])[::-1], len(self._best)
+        falling = np.sort(self.means[:, 0])[::-1]
+        n = len(self._best)
         if self._clicks == "first":
             terms = np.prod(1.0 - falling[: n - 1]) * information_terms(falling, n)
             return Bound("cascade bound", terms.sum(keepdims=True))

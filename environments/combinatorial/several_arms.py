@@ -65,7 +65,8 @@ class SeveralArms(Lists):
         self.problem = Problem(n_arms=len(self.means), n_places=places, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
         self._most = at_places(self.means, self._best).sum(axis=0)
-        self._noise, self._draws = streams.reward, empty((places, streams.size))
+        self._noise = streams.reward
+        self._draws = empty((places, streams.size))
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play a list (M, B): the reward is the sum of what its arms show."""

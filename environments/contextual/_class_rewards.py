@@ -29,7 +29,8 @@ class ClassRewards:
 
     def __init__(self, rewards: Sequence[Any] | Mapping[str, Any] | None, classes: Sequence[str]) -> None:
         self.means: FloatArray = np.eye(len(classes))
-        self.range, self.random = (0.0, 1.0), False
+        self.range = (0.0, 1.0)
+        self.random = False
         if rewards is None:
             return
         rows = [_outcomes(name, row) for name, row in zip(classes, _in_order(rewards, classes), strict=True)]
@@ -41,7 +42,8 @@ class ClassRewards:
         most = int(self._counts.max())
         self._outcomes = np.array([[entry + entry[:1] * (most - len(entry)) for entry in row] for row in rows])
         self.means = np.array([[math.fsum(entry) / len(entry) for entry in row] for row in rows])
-        self.range, self.random = (float(self._outcomes.min()), float(self._outcomes.max())), most > 1
+        self.range = (float(self._outcomes.min()), float(self._outcomes.max()))
+        self.random = most > 1
 
     def drawn(self, labels: IntArray, action: IntArray, uniform: FloatArray) -> FloatArray:
         """The random rewards for classes, arms and uniform numbers, all (B,)."""

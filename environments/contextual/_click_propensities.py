@@ -94,13 +94,17 @@ def check_propensities(
         features = {name: [column[sample] for column in columns] for name, columns in features.items()}
     else:
         sample = np.arange(len(shown))
-    n_arms, drawn, likely = len(arms), shown[sample], propensity[sample]
+    n_arms = len(arms)
+    drawn = shown[sample]
+    likely = propensity[sample]
     bets = [_bet(None, np.zeros(len(sample), dtype=np.int64), drawn, likely, n_arms)]
     bets += [_bet(name, _groups(part), drawn, likely, n_arms) for name in features for part in features[name]]
     if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
         return
     worst = bets[0] if bets[0].wealth > math.log(LEAST_WEALTH) else max(bets, key=lambda bet: bet.wealth)
-    arm, n, rows = arms[worst.arm], len(shown), np.bincount(shown, minlength=n_arms)
+    arm = arms[worst.arm]
+    n = len(shown)
+    rows = np.bincount(shown, minlength=n_arms)
     if worst.name is not None:
         raise ValueError(
             f"{path}: the propensities do not fit: '{worst.name}' predicts who was shown arm {arm!r} better than they "
@@ -136,10 +140,13 @@ def _groups(column: FloatArray) -> IntArray:
 def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int) -> _Bet:
     """Bet on every arm in every group, that it was shown too often and too rarely, with stakes of many sizes."""
     size = np.bincount(group)
-    code, n_bets = group * n_arms + shown, len(size) * n_arms
-    rows, visitors = np.bincount(code, minlength=n_bets), np.repeat(size, n_arms)
+    code = group * n_arms + shown
+    n_bets = len(size) * n_arms
+    rows = np.bincount(code, minlength=n_bets)
+    visitors = np.repeat(size, n_arms)
     slack = TOLERATED / np.sqrt(np.maximum(visitors, 1) / len(shown))
-    weight, most = 1 / propensity, float((1 / propensity).max())
+    weight = 1 / propensity
+    most = float((1 / propensity).max())
     won = []
     for halving in range(1, 6 + math.ceil(math.log2(most))):
         stake = 0.5**halving / (1 + slack)

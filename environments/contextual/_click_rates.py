@@ -31,7 +31,10 @@ def features_of(log: ClickLog) -> FloatArray:
 def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
     """Coefficients (K, d), rounded so that every machine has the same; from some `_rows_of`, by default all."""
     rows = _rows_of(log, first, every)
-    x, action, reward, weight = features_of(log)[rows], log.action[rows], log.reward[rows], 1 / log.propensity[rows]
+    x = features_of(log)[rows]
+    action = log.action[rows]
+    reward = log.reward[rows]
+    weight = 1 / log.propensity[rows]
     d = x.shape[1]
     shared = logistic_regression(x, reward, weight / weight.mean(), np.zeros(d), WEAK)
     theta = np.tile(shared, (len(log.arms), 1))
@@ -45,7 +48,8 @@ def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
 @lru_cache(maxsize=4)
 def held_out_rates(log: ClickLog) -> FloatArray:
     """Cross-fitted click rate of each row's own arm, (n,): the model is fitted to the other half of the log."""
-    x, rates = features_of(log), np.empty(len(log.action))
+    x = features_of(log)
+    rates = np.empty(len(log.action))
     for half in (0, 1):
         theta = fit_rates(log, 1 - half, 2)
         mine = _rows_of(log, half, 2)

@@ -59,7 +59,8 @@ class Groups:
         for is_chosen, parts in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
             first, *_, last = [*parts] * 2
             if is_chosen:
-                begin, end = self.ends[first - 1], self.ends[min(last, len(self.ends) - 1)]
+                begin = self.ends[first - 1]
+                end = self.ends[min(last, len(self.ends) - 1)]
                 phrases.append(self.scale[0 if first == 0 else 2 if last == len(self.ends) else 1].format(begin, end))
         return " or ".join(phrases)
 
@@ -80,7 +81,8 @@ def best_rule(
     half = np.random.default_rng(0).permutation(len(shown)) % 2 == 0
     rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
-        group, shape = groups.code, (len(groups), len(arms))
+        group = groups.code
+        shape = (len(groups), len(arms))
         value, gain, weight = np.empty((3, len(shown)))
         level = None
         if period is not None:
@@ -91,8 +93,10 @@ def best_rule(
             rest = ~learns
             baseline = mean if level is None else level[rest]
             follows = shown[rest] == table.argmax(axis=1)[group[rest]]
-            above, differs = (reward[rest] - baseline) / propensity[rest], 1 * follows - (shown[rest] == alone.argmax())
-            value[rest], gain[rest] = baseline + above * follows, above * differs
+            above = (reward[rest] - baseline) / propensity[rest]
+            differs = 1 * follows - (shown[rest] == alone.argmax())
+            value[rest] = baseline + above * follows
+            gain[rest] = above * differs
             weight[rest] = differs / propensity[rest]
         least = 0.0 if period is None else reward.var() * (weight**2).mean()
         spread = np.sqrt(max(gain.var(), least) / len(gain))
@@ -112,10 +116,12 @@ def _means(
     group: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray, rows: Any, shape: tuple[int, int]
 ) -> tuple[FloatArray, FloatArray, float]:
     """Mean reward of each arm in each group (G, K), and of each arm (K,), where it was shown, and that of all."""
-    code, size = group[rows] * shape[1] + shown[rows], shape[0] * shape[1]
+    code = group[rows] * shape[1] + shown[rows]
+    size = shape[0] * shape[1]
     total = np.bincount(code, weight[rows] * reward[rows], size).reshape(shape)
     weights = np.bincount(code, weight[rows], size).reshape(shape)
-    means, alone = np.full(shape, -np.inf), np.full(shape[1], -np.inf)
+    means = np.full(shape, -np.inf)
+    alone = np.full(shape[1], -np.inf)
     np.divide(total, weights, out=means, where=weights > 0)
     np.divide(total.sum(axis=0), weights.sum(axis=0), out=alone, where=weights.sum(axis=0) > 0)
     return means, alone, float(total.sum() / weights.sum())

@@ -49,7 +49,8 @@ def periods(shown: IntArray, reward: FloatArray, propensity: FloatArray, times: 
 
     if not _uneven(shown, propensity).any():
         return None
-    n, steps = len(shown), np.diff(reward)
+    n = len(shown)
+    steps = np.diff(reward)
     by_reward = (steps >= 0).all() or (steps <= 0).all()
     for clocks in (times, [] if by_reward else [np.arange(n)]):
         found = []
@@ -89,7 +90,9 @@ def arm_values(
         few = _uneven(shown, propensity) & (heavy * unusual < ENOUGH_REWARDS)
     else:
         few = np.ones(len(fit.mean), dtype=np.bool_)
-    rows, variance, size = np.bincount(shown), fit.sandwich, fit.kish
+    rows = np.bincount(shown)
+    variance = fit.sandwich
+    size = fit.kish
     mean = np.clip(fit.mean, 0, 1) if clicks else fit.mean
     if clicks:  # as many as would leave a rate this uncertain
         weighted = (variance > 0) & (size < rows - 1e-6) & (mean > 0) & (mean < 1)
@@ -143,10 +146,15 @@ class _Fit:
 
 def _fit(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
     """Fit level(t) + effect(a) to the SNIPS estimates of the cells (T, K). With one period, that is SNIPS itself."""
-    rows, total = _sums(period, shown, np.ones(len(shown))), _sums(period, shown, weight)
-    size, divisor, arms = rows.sum(axis=1), np.where(rows > 0, total, 1), np.eye(rows.shape[1])
-    cell, mass = _sums(period, shown, weight * reward) / divisor, total * np.sqrt(rows / size[:, None])
-    part, length = mass / mass.sum(axis=1, keepdims=True), size / size.sum()
+    rows = _sums(period, shown, np.ones(len(shown)))
+    total = _sums(period, shown, weight)
+    size = rows.sum(axis=1)
+    divisor = np.where(rows > 0, total, 1)
+    arms = np.eye(rows.shape[1])
+    cell = _sums(period, shown, weight * reward) / divisor
+    mass = total * np.sqrt(rows / size[:, None])
+    part = mass / mass.sum(axis=1, keepdims=True)
+    length = size / size.sum()
     normal = np.diag(mass.sum(axis=0)) - mass.T @ part  # equations of the effects, with the levels eliminated
     wanted = arms - length @ part
     solved = wanted @ np.linalg.pinv(normal, 1e-12, hermitian=True)
@@ -184,7 +192,8 @@ def _fit(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArr
 
 def _sums(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
     """Sum of the values of each period and arm, (T, K)."""
-    n_periods, n_arms = int(period.max()) + 1, int(shown.max()) + 1
+    n_periods = int(period.max()) + 1
+    n_arms = int(shown.max()) + 1
     sums = np.bincount(period * n_arms + shown, values, n_periods * n_arms)
     return np.asarray(sums, dtype=np.float64).reshape(n_periods, n_arms)
 
@@ -194,7 +203,8 @@ def _uneven(shown: IntArray, propensity: FloatArray) -> Any:
 
     A log has no row of those that are very small. They show in the arm's weights, whose sum falls short of n.
     """
-    least, most = np.ones(shown.max() + 1), np.zeros(shown.max() + 1)
+    least = np.ones(shown.max() + 1)
+    most = np.zeros(shown.max() + 1)
     np.minimum.at(least, shown, propensity)
     np.maximum.at(most, shown, propensity)
     short = len(shown) - np.bincount(shown, 1 / propensity) > FAR * np.sqrt(np.bincount(shown, propensity**-2.0))

@@ -154,7 +154,8 @@ def click_log(
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
     log = read_table(data, digest, decimal)
     asked = action, reward, propensity
-    action, reward = _usual(log, action, "action", ARM), _usual(log, reward, "reward", OUTCOME | SOLD, EARNED)
+    action = _usual(log, action, "action", ARM)
+    reward = _usual(log, reward, "reward", OUTCOME | SOLD, EARNED)
     propensity = _usual(log, propensity, None, PROPENSITY)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
     taken = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
@@ -168,7 +169,8 @@ def click_log(
     columns, left_out = described(log, others, features, rewards)
     equal = propensity == EQUAL and propensity not in log.frame.columns
     check_propensities(shown, likely, columns, arms, data, equal)
-    names, period = tuple(map(str, arms)), periods(shown, rewards, likely, _times(log, others))
+    names = tuple(map(str, arms))
+    period = periods(shown, rewards, likely, _times(log, others))
     if period is not None and likely.min() < 0.99 * (floor := min(FLOOR, 0.1 / len(arms))):
         notes.append(
             f"The logging policy changed over time, and propensities fall to {likely.min():.2g}, so the log says "

@@ -88,7 +88,8 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
         )
     import pandas as pd
 
-    features, labels = data[0].toarray() if hasattr(data[0], "toarray") else data[0], np.asarray(data[1])
+    features = data[0].toarray() if hasattr(data[0], "toarray") else data[0]
+    labels = np.asarray(data[1])
     if getattr(features, "ndim", 2) > 2:
         raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
     frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
@@ -138,7 +139,8 @@ def labelled(
         numbers, labels = covertype_like() if data == "covertype_like" else _from_scikit_learn(data)
         raw = [(Source(f"x{i}"), column) for i, column in enumerate(numbers.T)]
         contexts, preparation = assembled(data, raw, encoding.standardise, intercept=intercept)
-        note, classes = None, list(range(labels.max() + 1))
+        note = None
+        classes = list(range(labels.max() + 1))
     else:
         raise ValueError(f"data must be {', '.join(BUILT_IN)} or a file, such as flowers.csv, got '{data}'")
     context = replace(context_of(contexts), feature_norm=longest(contexts))
@@ -170,11 +172,13 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
     shares = np.array([0.365, 0.488, 0.061, 0.005, 0.016, 0.030, 0.035])
     classes = Streams(seed=0xC0DE, size=len(shares)).instance  # a lane per class
     means = 0.4 * classes.normals(0, 10)
-    areas, soils = classes.uniforms(1, 4) ** 2, classes.uniforms(2, 40) ** 2
+    areas = classes.uniforms(1, 4) ** 2
+    soils = classes.uniforms(2, 40) ** 2
     rows = Streams(seed=0xDA7A, size=n_rows).instance  # a lane per row
     labels = rows.categorical(0, np.repeat(shares[:, None], n_rows, axis=1))
     numbers = means[:, labels] + rows.normals(1, 10)
-    area, soil = rows.categorical(2, areas[:, labels]), rows.categorical(3, soils[:, labels])
+    area = rows.categorical(2, areas[:, labels])
+    soil = rows.categorical(3, soils[:, labels])
     one_hot = np.concatenate([np.eye(4)[area], np.eye(40)[soil]], axis=1)
     return np.concatenate([numbers.T, one_hot], axis=1), labels
 
@@ -201,8 +205,10 @@ def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
     """
     if not ((column > 0) & (column <= 1)).all():
         return False
-    weight, n = 1 / column, len(shown)
-    share, rows = np.bincount(shown, weight) / n, np.bincount(shown)
+    weight = 1 / column
+    n = len(shown)
+    share = np.bincount(shown, weight) / n
+    rows = np.bincount(shown)
     expected = rows / share  # an arm with far fewer rows than that is no chance
     error = np.maximum(np.sqrt(np.bincount(shown, weight**2)) / n, 1 / np.sqrt(expected))
     return bool((abs(share - 1) <= 3 * error).all())

@@ -51,7 +51,8 @@ def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatAr
 
 
 def _computed(encoder: Any, texts: Sequence[str]) -> bytes:
-    encode, file = load(encoder), io.BytesIO()
+    encode = load(encoder)
+    file = io.BytesIO()
     probes, vectors = encode(PROBES), encode(texts)
     if probes.shape[1] != vectors.shape[1]:
         raise BadParameter(

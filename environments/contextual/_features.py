@@ -102,7 +102,8 @@ def prepared(
             )
     if encoding.text and encoding.encoder is None:
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
-    probe, texts = np.empty(0), dict[str, FloatArray]()
+    probe = np.empty(0)
+    texts: dict[str, FloatArray] = {}
     if encoding.encoder is not None:
         columns = _text_columns(table, names, encoding)
         different = _texts(table, columns)
@@ -148,7 +149,9 @@ def assembled(
         column = varying[source]
         binary = standardise == "non_binary" and ((column == 0) | (column == 1)).all()
         if source.kind == "word" or standardise == "none" or binary:
-            mean[i], sd[i], contexts[:, i] = 0.0, 1.0, column
+            mean[i] = 0.0
+            sd[i] = 1.0
+            contexts[:, i] = column
         elif source.kind == "text":
             sd[i] = math.sqrt(variances[source.column])
             contexts[:, i] = (column - mean[i]) / sd[i]

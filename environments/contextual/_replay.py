@@ -73,7 +73,8 @@ class Replay:
     """
 
     def __init__(self, log: ClickLog, streams: Streams) -> None:
-        self._log, self._key = log, streams.context.key
+        self._log = log
+        self._key = streams.context.key
         self._half_key = streams.instance.key._replace(first=np.uint64(0))  # the same halves in every batch
         self._no_arm = np.full(streams.size, -1)
         self._read, self.row = np.zeros((2, streams.size), dtype=np.int64)

@@ -37,7 +37,8 @@ class RowOrder:
     """
 
     def __init__(self, stream: Stream, n_rows: int) -> None:
-        self._key, self._n_rows = stream.key, n_rows
+        self._key = stream.key
+        self._n_rows = n_rows
         self._pivots = (stream.uniforms(0, PASSES) * n_rows).astype(np.int64)
 
     def at(self, position: IntArray) -> IntArray:

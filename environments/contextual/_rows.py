@@ -53,7 +53,9 @@ def preparation_of(
     keeps: Callable[[FloatArray], bool] = lambda column: column.min() < column.max(),
 ) -> Preparation:
     """Record how raw columns (n,) are standardised. Only those that it ``keeps`` become features."""
-    sources, figures, lengths = [], [], Counter[str]()
+    sources = []
+    figures = []
+    lengths = Counter[str]()
     for source, column in columns:
         if source.kind in ("list", "text"):
             lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
@@ -75,7 +77,9 @@ class DrawnRows(FromTable):
     """
 
     def __init__(self, streams: Streams, n_rows: int, features: FloatArray | None, replacement: bool = True) -> None:
-        self._stream, self._n_rows, self._features = streams.context, n_rows, features
+        self._stream = streams.context
+        self._n_rows = n_rows
+        self._features = features
         self._context = np.empty((0 if features is None else features.shape[1], streams.size))
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows

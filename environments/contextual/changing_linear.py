@@ -91,7 +91,9 @@ class ChangingLinear(Linear):
             sd=sd,
             link=link,
         )
-        self._stream, self._norm, self._drift = streams.instance, parameter_norm, drift
+        self._stream = streams.instance
+        self._norm = parameter_norm
+        self._drift = drift
         self._later = dict.fromkeys(starts[1:]) if thetas is None else dict(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context
         if thetas is not None and context is not None and context.parameter_norm is not None:

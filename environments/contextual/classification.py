@@ -90,14 +90,20 @@ class Classification(DrawnRows):
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise)
         dataset = labelled(data, label, digest, intercept, decimal, tuple(features), encoding)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)
-        self.note, self._labels, self._noise = dataset.note, dataset.labels, streams.reward
+        self.note = dataset.note
+        self._labels = dataset.labels
+        self._noise = streams.reward
         self._rewards = ClassRewards(rewards, dataset.classes)
         if isinstance(rewards, Sequence):
             self._add_to_note(f"The rows of rewards are the classes {some(dataset.classes, 'and')}.")
-        means, frequency, n = self._rewards.means, np.bincount(dataset.labels), len(dataset.labels)
-        self._best, self._best_arm = means.max(axis=1), means.argmax(axis=1)
+        means = self._rewards.means
+        frequency = np.bincount(dataset.labels)
+        n = len(dataset.labels)
+        self._best = means.max(axis=1)
+        self._best_arm = means.argmax(axis=1)
         totals = np.array([math.fsum(column) for column in (frequency * means.T).tolist()])
-        self._single, self._gaps = np.full(streams.size, totals.argmax()), (totals.max() - totals) / n
+        self._single = np.full(streams.size, totals.argmax())
+        self._gaps = (totals.max() - totals) / n
         self.uniform_regret = (math.fsum(frequency * self._best) - math.fsum(totals) / len(totals)) / n
         self.problem = Problem(
             n_arms=len(totals),

@@ -78,8 +78,10 @@ class ClickModel(DrawnRows):
             )
         self._add_to_note(log.note)
         super().__init__(streams, len(log.action), features_of(log))
-        self._theta, self._noise = fit_rates(log), streams.reward
-        self._rates, self._lane = np.empty((len(log.arms), streams.size)), np.arange(streams.size)
+        self._theta = fit_rates(log)
+        self._noise = streams.reward
+        self._rates = np.empty((len(log.arms), streams.size))
+        self._lane = np.arange(streams.size)
         preparation = log_preparation(data, digest, decimal, log.used)
         self.problem = Problem(
             n_arms=len(log.arms),

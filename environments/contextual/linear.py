@@ -147,13 +147,16 @@ class Linear(Arms):
         if rows is not None:
             n_arms = implied("n_arms", n_arms, rows.shape[0], "features")
             n_features = implied("n_features", n_features, rows.shape[1], "features")
-        n_arms, d = at_least("n_arms", n_arms, 1), at_least("n_features", n_features, 1)
-        self._shared, self._shape = shared, (d, 1 if shared else n_arms, streams.size)
+        n_arms = at_least("n_arms", n_arms, 1)
+        d = at_least("n_features", n_features, 1)
+        self._shared = shared
+        self._shape = (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
         levels = noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
         self.gaps, self._best = empty(self.means.shape), empty(streams.size, np.int64)  # written in every round
-        self._context_stream, self._scratch = streams.context, empty(streams.size)
+        self._context_stream = streams.context
+        self._scratch = empty(streams.size)
         self._x = empty(self._shape)
         if rows is not None:
             self._x[:] = rows.T[:, :, None]

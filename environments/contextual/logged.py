@@ -88,9 +88,12 @@ class Logged(FromTable):
         chosen = None if features is None else tuple(features)
         log = click_log(data, action, reward, propensity, chosen, digest, decimal)
         self._add_to_note(log.note)
-        self._log, self._replay, size = log, Replay(log, streams), streams.size
+        self._log = log
+        self._replay = Replay(log, streams)
+        size = streams.size
         self._rates: FloatArray | None = None  # fitted when somebody plays: that takes a while
-        self._refused, self._wants_alike = 0, False
+        self._refused = 0
+        self._wants_alike = False
         self._context = None if log.features is None else np.empty((log.features.shape[1], size))
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
@@ -147,7 +150,8 @@ class Logged(FromTable):
 
     def log(self, t: int) -> dict[str, Any]:
         """Columns ``halves``, ``log_share`` and, for clicks, ``fitted``: the total of cross-fitted click rates."""
-        total, rounds = self._replay.half_total, self._replay.half_rounds
+        total = self._replay.half_total
+        rounds = self._replay.half_rounds
         halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
         columns = {"log_share": self._used / len(self._log.action), "halves": halves.astype(np.float32)}
         return columns | {"fitted": self._fitted} if self._log.clicks else columns
@@ -163,7 +167,8 @@ class Logged(FromTable):
             The dictionary that its datasets call ``bandit_feedback``, without ``expected_reward``, which is unknown.
             Arms have numbers, and no features but these.
         """
-        log, n_arms = self._log, self.problem.n_arms
+        log = self._log
+        n_arms = self.problem.n_arms
         return {
             "n_rounds": len(log.action),
             "n_actions": n_arms,

@@ -115,7 +115,8 @@ def _features(
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
         return np.ascontiguousarray(rows.T[:, :, None])
-    n_arms, n_features = at_least("n_arms", n_arms, 1), at_least("n_features", n_features, 1)
+    n_arms = at_least("n_arms", n_arms, 1)
+    n_features = at_least("n_features", n_features, 1)
     drawn = Streams(seed, 1, NOBODY).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
     to_sphere(drawn, 1.0, np.empty(1))
     return drawn
@@ -140,7 +141,8 @@ def _signs(adversary: str, features: FloatArray, linear: FloatArray, epsilon: fl
     influence = features.T @ np.linalg.pinv(features @ features.T) @ features  # (K, K), the same in any batch
     signs = np.where(influence < 0.0, -1.0, 1.0)
     push = epsilon * (influence @ signs)  # column b: what the errors that raise arm b do to every estimate
-    worst, chosen = np.full(linear.shape[1], -np.inf), np.zeros(linear.shape[1], dtype=np.int64)
+    worst = np.full(linear.shape[1], -np.inf)
+    chosen = np.zeros(linear.shape[1], dtype=np.int64)
     for b in range(linear.shape[0]):
         means = linear + epsilon * signs[:, b, None]
         fooled = (linear + push[:, b, None]).argmax(axis=0) == b

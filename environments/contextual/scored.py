@@ -156,12 +156,14 @@ class Scored(DrawnRows):
         cost = cost * cost_weight
         super().__init__(streams, len(table.scores), table.features, replacement)
         self._values = table.scores - cost
-        self._best, alone = self._values.max(axis=1), self._values.mean(axis=0)
+        self._best = self._values.max(axis=1)
+        alone = self._values.mean(axis=0)
         self.uniform_regret = math.fsum(self._best) / len(self._best) - math.fsum(alone) / n_arms
         single = int(alone.argmax())
         best = f"The best single arm is {table.arms[single]}, with {count_text(alone[single])} a round."
         self._add_to_note(table.note, best)
-        self._single, self._gaps = np.full(streams.size, single), alone[single] - alone
+        self._single = np.full(streams.size, single)
+        self._gaps = alone[single] - alone
         # any arm can get any score once it is live, also those that it has not got in the table
         reward_range = float(table.scores.min() - cost.max()), float(table.scores.max() - cost.min())
         context = None if table.features is None else context_of(table.features)
@@ -173,7 +175,8 @@ class Scored(DrawnRows):
             context=context,
             preparation=table.preparation,
         )
-        self._order, self._lane = RowOrder(streams.reward, len(table.scores)), np.arange(streams.size)
+        self._order = RowOrder(streams.reward, len(table.scores))
+        self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
         self._halves_unpaired = False
 

@@ -49,12 +49,15 @@ class Wheel(BaseEnvironment):
             raise ValueError(f"delta, the inner radius of the rim, must be from 0 to 1, got {delta:g}")
         if not 0 < sigma < math.inf:
             raise ValueError(f"sigma must be positive and finite, got {sigma:g}")
-        self._streams, self._delta, self._sigma = streams, delta, sigma
+        self._streams = streams
+        self._delta = delta
+        self._sigma = sigma
         self._context = np.ones((2 + intercept, streams.size))
         self._best = np.full(streams.size, SAFE)
         rim = 1 - delta * delta
         overall = MEANS + rim / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
-        self._single, self._gaps = np.full(streams.size, overall.argmax()), overall.max() - overall
+        self._single = np.full(streams.size, overall.argmax())
+        self._gaps = overall.max() - overall
         self.uniform_regret = rim * LARGE + (1 - rim) * float(MEANS[SAFE]) - math.fsum(overall) / 5
         context = Context(
             n_features=2 + intercept, per_arm=False, feature_norm=math.sqrt(1 + intercept), feature_range=(-1.0, 1.0)
@@ -66,7 +69,8 @@ class Wheel(BaseEnvironment):
         x, y = self._streams.context.normals(t, 2)
         radius = np.sqrt(self._streams.context.uniform(t))
         scale = radius / np.sqrt(x * x + y * y)
-        self._context[0], self._context[1] = x * scale, y * scale
+        self._context[0] = x * scale
+        self._context[1] = y * scale
         self._best = np.where(radius >= self._delta, 2 * (x <= 0) + (y <= 0), SAFE)
         return self._context
 

@@ -64,7 +64,8 @@ def information(wins: FloatArray) -> FloatArray:
 
 def dueling_bound(wins: FloatArray, winner: int) -> float:
     """Regret per log T of one instance (K, K); infinite if another option is as good as the best."""
-    gap, evidence = wins[winner] - 0.5, information(wins)
+    gap = wins[winner] - 0.5
+    evidence = information(wins)
     cost = np.divide(gap[:, None] + gap, 2 * evidence, out=np.full_like(evidence, np.inf), where=evidence > 0)
     return float(np.delete(cost.min(axis=1), winner).sum())
 

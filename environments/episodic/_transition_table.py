@@ -31,7 +31,8 @@ class TransitionTable:
             for p, following, reward, done in outcomes
             if p > 0
         ]
-        self._possible, self._shape = {row[:4] for row in rows}, (ended + 1, n_arms)
+        self._possible = {row[:4] for row in rows}
+        self._shape = (ended + 1, n_arms)
         state, arm, self._following, self._reward, self._probability = map(np.array, zip(*rows, strict=True))
         self._pair = state * n_arms + arm
         self.reward_range = float(self._reward.min()), float(self._reward.max())
@@ -54,7 +55,8 @@ class TransitionTable:
 
     def best_values(self, episode: int) -> FloatArray:
         """Compute Q* by backward induction, for each round of an episode, state and action: (H, S, K)."""
-        values, later = np.empty((episode, *self._shape)), np.zeros(self._shape[0])
+        values = np.empty((episode, *self._shape))
+        later = np.zeros(self._shape[0])
         for h in reversed(range(episode)):
             terms = self._probability * (self._reward + later[self._following])
             values[h] = np.bincount(self._pair, terms, minlength=values[h].size).reshape(self._shape)

@@ -42,7 +42,8 @@ class DeepSea(MDP):
         right = np.ones(cells, dtype=np.int64)
         if shuffled:
             right = (Streams(streams.seed, cells).instance.uniform(1) < 0.5).astype(np.int64)
-        transitions, rewards = np.zeros((cells, 2, cells)), np.zeros((cells, 2))
+        transitions = np.zeros((cells, 2, cells))
+        rewards = np.zeros((cells, 2))
         for cell in range(cells):
             row, column = divmod(cell, size)
             below = min(row + 1, size - 1) * size

@@ -64,7 +64,8 @@ class FromGymnasium(BaseEnvironment):
         self._lowest, self._sizes = _grid(gymnasium.spaces, first.observation_space)
         if not isinstance(first.action_space, gymnasium.spaces.Discrete):
             raise ValueError(f"needs a Discrete action space, got {_brief(first.action_space)}: discretise it")
-        self._first_action, n_arms = int(first.action_space.start), int(first.action_space.n)
+        self._first_action = int(first.action_space.start)
+        n_arms = int(first.action_space.n)
         self._ended = math.prod(self._sizes)  # the extra state
         episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps if episode is None else episode
         if episode is None:
@@ -115,11 +116,13 @@ class FromGymnasium(BaseEnvironment):
     def step(self, t: int, action: IntArray) -> Feedback:
         reward = np.zeros(action.size)
         for b in np.flatnonzero(self._next != self._ended).tolist():
-            state, arm = int(self._next[b]), int(action[b])
+            state = int(self._next[b])
+            arm = int(action[b])
             observation, paid, terminated, truncated, _ = self._copies[b].step(arm + self._first_action)
             following = self._ended if terminated or truncated else self._state_of(observation)
             self._check(state, arm, following, float(paid))
-            self._next[b], reward[b] = following, paid
+            self._next[b] = following
+            reward[b] = paid
         if self._table is None:
             return Feedback(reward, np.full(action.size, np.nan))
         return Feedback(reward, self._gaps[(t - 1) % self._episode, self._state, action])
@@ -163,9 +166,11 @@ def _grid(spaces: Any, space: Any) -> tuple[list[int], list[int]]:
     """The lowest value of each coordinate of an observation, and its number of values."""
     parts = space.spaces if isinstance(space, spaces.Tuple) else [space]
     if isinstance(space, spaces.MultiDiscrete):
-        lowest, sizes = space.start.ravel().tolist(), space.nvec.ravel().tolist()
+        lowest = space.start.ravel().tolist()
+        sizes = space.nvec.ravel().tolist()
     elif all(isinstance(part, spaces.Discrete) for part in parts):
-        lowest, sizes = [int(part.start) for part in parts], [int(part.n) for part in parts]
+        lowest = [int(part.start) for part in parts]
+        sizes = [int(part.n) for part in parts]
     else:
         raise ValueError(
             f"needs a Discrete or MultiDiscrete observation space, or a Tuple of Discrete, got {_brief(space)}: "

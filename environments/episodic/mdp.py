@@ -85,8 +85,11 @@ class MDP(BaseEnvironment):
         at_least("episode", episode, 1)
         n_states, n_arms = means.shape
         values = best_values(moves, means, episode)
-        self._streams, self._means, self._reached = streams, means, moves.cumsum(axis=2)
-        self._best, self._gaps = values.argmax(axis=2), values.max(axis=2, keepdims=True) - values
+        self._streams = streams
+        self._means = means
+        self._reached = moves.cumsum(axis=2)
+        self._best = values.argmax(axis=2)
+        self._gaps = values.max(axis=2, keepdims=True) - values
         self._state, self._next = np.zeros((2, streams.size), dtype=np.int64)
         self._seen = np.zeros((n_states, streams.size))
         self._feedback = Feedback(np.empty(streams.size), np.empty(streams.size))

@@ -73,8 +73,11 @@ class PreferredEpisodes(MDP):
             transitions, rewards = river(4)
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)
         n_states, n_arms = self._means.shape
-        self._sharpness, size = sharpness, streams.size
-        self._pair, self._total, self._asked = np.zeros((2, size), dtype=np.int64), np.zeros((2, size)), np.zeros(size)
+        self._sharpness = sharpness
+        size = streams.size
+        self._pair = np.zeros((2, size), dtype=np.int64)
+        self._total = np.zeros((2, size))
+        self._asked = np.zeros(size)
         self._after = self._pair, self._total  # of this round
         self._pairs = np.arange(n_states**2)[:, None]
         self.problem = Problem(
@@ -90,13 +93,15 @@ class PreferredEpisodes(MDP):
         """The states of both trajectories, as a single one-hot vector."""
         self._pair, self._total = self._after
         if self._round(t) == 0:
-            self._pair, self._total = np.zeros_like(self._pair), np.zeros_like(self._total)
+            self._pair = np.zeros_like(self._pair)
+            self._total = np.zeros_like(self._total)
         seen: FloatArray = (self._pairs == self._pair[0] * len(self._means) + self._pair[1]).astype(np.float64)
         return seen
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Advance both trajectories by one round, or answer the query."""
-        h, half = self._round(t), np.full(action.size, 0.5)
+        h = self._round(t)
+        half = np.full(action.size, 0.5)
         if h == len(self._gaps):
             asks = action > 0
             self._asked += asks

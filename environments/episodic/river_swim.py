@@ -27,13 +27,15 @@ __all__ = ["RiverSwim", "river"]
 def river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
     """Transitions and rewards of a river with so many states, as `MDP` takes them."""
     last = n_states - 1
-    transitions, rewards = np.zeros((n_states, 2, n_states)), np.zeros((n_states, 2))
+    transitions = np.zeros((n_states, 2, n_states))
+    rewards = np.zeros((n_states, 2))
     for s in range(n_states):
         transitions[s, 0, max(s - 1, 0)] = 1.0
         if 0 < s < last:
             transitions[s, 1, s - 1 : s + 2] = 0.05, 0.6, 0.35
     transitions[0, 1, :2] = transitions[last, 1, -2:] = 0.4, 0.6
-    rewards[0, 0], rewards[last, 1] = 0.005, 1.0
+    rewards[0, 0] = 0.005
+    rewards[last, 1] = 1.0
     return transitions.tolist(), rewards.tolist()
 
 

@@ -81,11 +81,15 @@ class Budget(BaseEnvironment):
             )
         worth = prices_of(prices, len(pays))
         shape = (len(pays) + 1, streams.size)  # the last arm skips the round
-        self._pays, self._spends = np.zeros(shape), np.zeros((len(budgets), *shape))
+        self._pays = np.zeros(shape)
+        self._spends = np.zeros((len(budgets), *shape))
         self._pays[:-1], self._spends[:, :-1] = pays, spends
-        self._worth, self._sells = np.append(worth, 0.0), means is not None and costs is None
-        self._left, self._plan_pays = np.repeat(budgets[:, None], streams.size, axis=1), np.full(streams.size, np.nan)
-        self._noise, self._lane = streams.reward, np.arange(streams.size)
+        self._worth = np.append(worth, 0.0)
+        self._sells = means is not None and costs is None
+        self._left = np.repeat(budgets[:, None], streams.size, axis=1)
+        self._plan_pays = np.full(streams.size, np.nan)
+        self._noise = streams.reward
+        self._lane = np.arange(streams.size)
         self._draws = empty((len(budgets), streams.size))
         self.problem = Problem(n_arms=shape[0], reward_range=(0.0, float(worth.max())), budgets=budgets)
 
@@ -137,6 +141,7 @@ def _drawn(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
     pays = 0.1 + 0.8 * first
     spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)
-    best, lane = pays.argmax(axis=0), np.arange(streams.size)
+    best = pays.argmax(axis=0)
+    lane = np.arange(streams.size)
     spends[best, lane] = np.maximum(spends[best, lane], 0.9)
     return pays, spends[None]

@@ -55,7 +55,8 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         ValueError: A file holds no table of numbers, or the network is no graph on the learners 0..N-1.
     """
     plain = dict(parameters)
-    means, network = parameters.get("means"), parameters.get("network")
+    means = parameters.get("means")
+    network = parameters.get("network")
     if names_file(means):
         plain["means"] = rows = read_matrix(means, "means").rows
         for r, row in enumerate(rows, start=1):
@@ -63,7 +64,8 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
                 raise ValueError(f"{means}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
     if network is None or (isinstance(network, str | int | float) and not names_file(network)):
         return plain
-    n, assignment = parameters.get("n_learners"), parameters.get("assignment")
+    n = parameters.get("n_learners")
+    assignment = parameters.get("assignment")
     n = len(assignment) if n is None and isinstance(assignment, Sized) else n
     if not isinstance(n, Real | None):
         return plain  # the check of types refuses it

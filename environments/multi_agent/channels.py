@@ -61,7 +61,8 @@ class Channels(BaseEnvironment):
         self.means = bernoulli_means(streams, means, n_arms, prior)
         within("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
         self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
-        self._noise, self._draws = streams.reward, empty((n_players, streams.size))
+        self._noise = streams.reward
+        self._draws = empty((n_players, streams.size))
         self.collisions = np.zeros((n_players, streams.size))
         self.problem = Problem(n_arms=len(self.means), n_learners=n_players, reward_range=(0.0, 1.0))
 

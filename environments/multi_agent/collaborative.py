@@ -75,7 +75,9 @@ def pay(
     Every learner has its means (N, K), the largest of them (N,) and its noise (N, B).
     """
     for g in range(learners.size):
-        own, best, z = means[learners[g]], top[learners[g]], noise[learners[g]]
+        own = means[learners[g]]
+        best = top[learners[g]]
+        z = noise[learners[g]]
         for b in range(arm.shape[1]):  # the look-up is a loop of its own: else none is vectorised
             reward[g, b] = own[unsigned(arm[g, b])]
         for b in range(arm.shape[1]):
@@ -192,7 +194,8 @@ class Collaborative(BaseEnvironment):
         self._noise = empty(shape)
         self._arms = self.means[self.bandit], self.means.max(axis=1)[self.bandit], self._sd
         self._feedback = Feedback(empty(shape), empty(shape))
-        self._has_played, self._played = np.zeros(n_learners, dtype=np.bool_), np.empty(shape, dtype=np.int64)
+        self._has_played = np.zeros(n_learners, dtype=np.bool_)
+        self._played = np.empty(shape, dtype=np.int64)
         self._in_turn = False  # whether anybody has played in this round yet
         self._everyone = np.arange(n_learners)
         self._holds: Any = None
@@ -331,7 +334,8 @@ class Collaborative(BaseEnvironment):
 
 def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
     """The reference instance, shape (M, K)."""
-    m, k = np.arange(n_bandits)[:, None], np.arange(n_arms)[None, :]
+    m = np.arange(n_bandits)[:, None]
+    k = np.arange(n_arms)[None, :]
     means: FloatArray = 0.8 * np.modf((k + 1) * 0.6180339887498949 * (m + 1))[0]
     best = np.arange(n_bandits) * (n_arms // n_bandits)
     means[np.arange(n_bandits), (best + 1) % n_arms] = 0.85
@@ -344,7 +348,8 @@ def _means(
 ) -> FloatArray:
     """Means (M, K), checked."""
     if means is None:
-        n_bandits, n_arms = 4 if n_bandits is None else n_bandits, 40 if n_arms is None else n_arms
+        n_bandits = 4 if n_bandits is None else n_bandits
+        n_arms = 40 if n_arms is None else n_arms
         if n_bandits < 1 or n_arms < n_bandits:
             raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
         return reference_means(n_bandits, n_arms)

@@ -94,13 +94,18 @@ class Minimised(BaseEnvironment):
     def __init__(self, streams: Streams, function: Function, sd: float) -> None:
         at_least("sd", sd, 0)
         self.leading_metric = "lowest" if function.best is None else "simple_regret"
-        self._function, self._sd, self._noise, size = function, sd, streams.reward, streams.size
+        self._function = function
+        self._sd = sd
+        self._noise = streams.reward
+        size = streams.size
         box = np.array(list(function.box.values()), dtype=np.float64)
         start = box.mean(axis=1) if function.best is None else np.array(function.best)
         self._agent: Any = None
         self._start = np.repeat(start[:, None], size, axis=1)  # played while nobody chooses
         self._least = np.full(size, np.nan) if function.best is None else function.values(self._start)
-        self._lowest, self._best, self._gap = np.full(size, np.inf), self._start.copy(), np.zeros(size)
+        self._lowest = np.full(size, np.inf)
+        self._best = self._start.copy()
+        self._gap = np.zeros(size)
         self.problem = Problem(n_arms=1, box=box)
 
     def watch(self, agent: Any) -> None:
@@ -114,7 +119,8 @@ class Minimised(BaseEnvironment):
         regret = np.maximum(value - self._least, 0.0)
         seen = value + self._sd * self._noise.normal(t) if self._sd else value
         better = seen < self._lowest
-        self._lowest, self._gap = np.where(better, seen, self._lowest), np.where(better, regret, self._gap)
+        self._lowest = np.where(better, seen, self._lowest)
+        self._gap = np.where(better, regret, self._gap)
         self._best = np.where(better, point, self._best)
         return Feedback(-seen, regret)
 

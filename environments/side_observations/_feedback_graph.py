@@ -47,7 +47,10 @@ def instance(
     within("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     read = resolve(given | {"weights": weights} | ({"directed": True} if directed else {}))  # for direct construction
-    sigma, graph, n_arms, directed = read["sigma"], read.get("graph"), read["n_arms"], read.get("directed", False)
+    sigma = read["sigma"]
+    graph = read.get("graph")
+    n_arms = read["n_arms"]
+    directed = read.get("directed", False)
     loops = read.get("self_loops") is not False
     if read.get("weights") is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")

@@ -81,7 +81,8 @@ def _with_graph(parameters: dict[str, Any], graph: Edges, meanings: Collection[s
     if directed and graph.directed is False:  # a symmetric matrix
         edges = edges + [(j, i, weight) for i, j, weight in edges if i != j]
     looped = {i for i, j, _ in edges if i == j}
-    self_loops, weights = parameters.get("self_loops"), parameters.pop("weights", None)
+    self_loops = parameters.get("self_loops")
+    weights = parameters.pop("weights", None)
     if self_loops is None and graph.from_matrix and 0 < len(looped) < graph.n:
         raise ValueError(
             f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "

@@ -97,7 +97,8 @@ class BernoulliSideObservations(BaseEnvironment):
         self.sees = np.isfinite(levels)
         self._seen_by = np.ascontiguousarray(self.sees.T)
         self._gaps = self.means.max() - self.means
-        self._stream, self._lanes = streams.reward, np.arange(streams.size)
+        self._stream = streams.reward
+        self._lanes = np.arange(streams.size)
         self._observations = empty((self.means.size, streams.size))
         self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
         self.problem = Problem(n_arms=self.means.size, reward_range=(0.0, 1.0), observation_sd=levels)

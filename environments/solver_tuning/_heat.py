@@ -29,8 +29,12 @@ GOLDEN_STEPS = 10  # narrows the interval of omegas to 1 % of its length
 def apply(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
     """``out = u + s A_0 u``."""
     for k in range(1, 2 * n):
-        first, last = max(1, k - n + 1), min(k, n)
-        before, here, after, row = u[k - 1], u[k], u[k + 1], out[k]
+        first = max(1, k - n + 1)
+        last = min(k, n)
+        before = u[k - 1]
+        here = u[k]
+        after = u[k + 1]
+        row = out[k]
         for i in range(first, last + 1):
             near = before[i - 1] + before[i] + after[i] + after[i + 1]
             row[i] = here[i] + s * (4.0 * here[i] - near)
@@ -40,13 +44,17 @@ def apply(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
 def precondition(r: FloatArray, s: float, omega: float, n: int, z: FloatArray) -> None:
     """``z = M^-1 r``: forward and backward substitution."""
     diagonal = 1.0 + 4.0 * s
-    inverse, share = 1.0 / diagonal, omega * s / diagonal
+    inverse = 1.0 / diagonal
+    share = omega * s / diagonal
     for k in range(1, 2 * n):
-        before, row, right = z[k - 1], z[k], r[k]
+        before = z[k - 1]
+        row = z[k]
+        right = r[k]
         for i in range(max(1, k - n + 1), min(k, n) + 1):
             row[i] = right[i] * inverse + share * (before[i - 1] + before[i])
     for k in range(2 * n - 1, 0, -1):
-        row, after = z[k], z[k + 1]
+        row = z[k]
+        after = z[k + 1]
         for i in range(max(1, k - n + 1), min(k, n) + 1):
             row[i] += share * (after[i] + after[i + 1])
 
@@ -75,7 +83,11 @@ def conjugate_gradients(
     that the cap was met. ``work`` is (5, 2 n + 1, n + 2).
     """
     n = x.shape[1] - 2
-    r, z, p, product, sums = work[0], work[1], work[2], work[3], work[4, 0]
+    r = work[0]
+    z = work[1]
+    p = work[2]
+    product = work[3]
+    sums = work[4, 0]
     work[:] = 0.0
     apply(x, s, n, product)
     for k in range(1, 2 * n):
@@ -97,7 +109,8 @@ def conjugate_gradients(
         if inner(r, r, sums) < tolerance * tolerance * first:
             return iteration
         precondition(r, s, omega, n, z)
-        before, fit = fit, inner(r, z, sums)
+        before = fit
+        fit = inner(r, z, sums)
         share = fit / before
         for k in range(1, 2 * n):
             for i in range(1, n + 1):
@@ -148,7 +161,11 @@ class HeatCosts:
     """
 
     def __init__(self, points: int, omegas: tuple[float, ...], dt: float, tolerance: float, cap: int) -> None:
-        self.points, self.omegas, self.dt, self.tolerance, self.cap = points, omegas, dt, tolerance, cap
+        self.points = points
+        self.omegas = omegas
+        self.dt = dt
+        self.tolerance = tolerance
+        self.cap = cap
         self.field = skewed(bump(points, 0.5, 0.5, 0.25))
         self._work = np.empty((5, *self.field.shape))
         self.context: list[float] = []
@@ -162,7 +179,8 @@ class HeatCosts:
 
     def _advance(self, step: int) -> None:
         n, dt = self.points, self.dt
-        before, after = step * dt, (step + 1) * dt
+        before = step * dt
+        after = (step + 1) * dt
         half = 0.5 * dt * (n + 1) ** 2
         rhs = np.zeros_like(self.field)
         apply(self.field, -half * diffusion(before), n, rhs)
@@ -180,16 +198,22 @@ class HeatCosts:
     def _golden(self, rhs: FloatArray, s: float) -> int:
         """Least iterations that a golden-section search over omega in (0, 2) comes across."""
         low, high = 0.0, 2.0
-        left, right = high - GOLDEN * (high - low), low + GOLDEN * (high - low)
-        cost_left, cost_right = self._solve(rhs, s, left)[0], self._solve(rhs, s, right)[0]
+        left = high - GOLDEN * (high - low)
+        right = low + GOLDEN * (high - low)
+        cost_left = self._solve(rhs, s, left)[0]
+        cost_right = self._solve(rhs, s, right)[0]
         least = min(cost_left, cost_right)
         for _ in range(GOLDEN_STEPS - 2):
             if cost_left <= cost_right:
-                high, right, cost_right = right, left, cost_left
+                high = right
+                right = left
+                cost_right = cost_left
                 left = high - GOLDEN * (high - low)
                 cost_left = self._solve(rhs, s, left)[0]
             else:
-                low, left, cost_left = left, right, cost_right
+                low = left
+                left = right
+                cost_left = cost_right
                 right = low + GOLDEN * (high - low)
                 cost_right = self._solve(rhs, s, right)[0]
             least = min(least, cost_left, cost_right)

@@ -44,8 +44,11 @@ def sweep(
     for q in range(n):
         squares[q] = 0.0
     for i in range(1, delta.shape[0] - 1):
-        line, above, below = delta[i], delta[i - 1, SLOTS:], delta[i + 1, SLOTS:]
-        here, right = delta[i, SLOTS:], delta[i, 2 * SLOTS :]
+        line = delta[i]
+        above = delta[i - 1, SLOTS:]
+        below = delta[i + 1, SLOTS:]
+        here = delta[i, SLOTS:]
+        right = delta[i, 2 * SLOTS :]
         for q in range(n):
             residual = keep[q] * here[q] + right[q] + below[q]
             squares[q] += residual * residual
@@ -126,10 +129,18 @@ def count_iterations(
     """
     n_omegas, size = omega.shape
     delta, row, slot = scratch
-    keep, step, squares, partial = row[0], row[1], row[2], row[3]
+    keep = row[0]
+    step = row[1]
+    squares = row[2]
+    partial = row[3]
     norm, target = slot[0], slot[1]
-    lane, arm, done, last = np.full(SLOTS, -1), np.full(SLOTS, -1), np.full(SLOTS, 0), np.full(SLOTS, NEVER)
-    cost, solved, least = np.empty(omega.shape, np.int64), np.empty(omega.shape, np.int64), np.full(size, cap)
+    lane = np.full(SLOTS, -1)
+    arm = np.full(SLOTS, -1)
+    done = np.full(SLOTS, 0)
+    last = np.full(SLOTS, NEVER)
+    cost = np.empty(omega.shape, np.int64)
+    solved = np.empty(omega.shape, np.int64)
+    least = np.full(size, cap)
     delta[:] = 0.0
     row[:] = 0.0
     waiting, active = 0, 0
@@ -138,12 +149,17 @@ def count_iterations(
             if arm[s] < 0 and waiting < n_omegas * size:
                 b, k = waiting // n_omegas, waiting % n_omegas
                 target[s] = tolerance * tolerance * load(delta, row, s, rhs[:, b], diagonal[b], omega[k, b])
-                lane[s], arm[s], done[s] = b, k, 0
+                lane[s] = b
+                arm[s] = k
+                done[s] = 0
                 last[s] = least[b] if best_only else cap
                 waiting += 1
                 active += 1
             elif arm[s] < 0:
-                target[s], lane[s], done[s], last[s] = -1.0, -1, 0, NEVER
+                target[s] = -1.0
+                lane[s] = -1
+                done[s] = 0
+                last[s] = NEVER
         if active <= FEW:
             break
         over = 0
@@ -156,11 +172,13 @@ def count_iterations(
             finished = norm[s] < target[s]
             if finished or done[s] >= last[s]:
                 b, k = lane[s], arm[s]
-                cost[k, b], solved[k, b] = done[s] + (1 - finished) * best_only, finished
+                cost[k, b] = done[s] + (1 - finished) * best_only
+                solved[k, b] = finished
                 arm[s] = -1
                 active -= 1
                 for q in range(s, step.size, SLOTS):
-                    keep[q], step[q] = 0.0, 0.0
+                    keep[q] = 0.0
+                    step[q] = 0.0
                 if finished and done[s] < least[b]:
                     least[b] = done[s]
                     if best_only:
@@ -172,7 +190,8 @@ def count_iterations(
             b, k = lane[s], arm[s]
             most = least[b] if best_only else cap
             taken, finished = finish(delta, s, keep[s], step[s], target[s], done[s], most, alone)
-            cost[k, b], solved[k, b] = taken + (1 - finished) * best_only, finished
+            cost[k, b] = taken + (1 - finished) * best_only
+            solved[k, b] = finished
             if finished and taken < least[b]:
                 least[b] = taken
     return cost, solved, least
@@ -188,7 +207,8 @@ class SorBatch:
     """
 
     def __init__(self, points: int, tolerance: float, cap: int) -> None:
-        self.tolerance, self.cap = tolerance, cap
+        self.tolerance = tolerance
+        self.cap = cap
         self._scratch = empty((points + 2, (points + 2) * SLOTS)), empty((4, points * SLOTS)), empty((2, SLOTS))
 
     def count(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:

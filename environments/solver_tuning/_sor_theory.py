@@ -34,7 +34,8 @@ def sor_radius(omega: FloatArray | float, beta: FloatArray | float) -> FloatArra
 
     It is omega - 1 from `best_omega` on, and ``((omega beta + sqrt(omega^2 beta^2 - 4 (omega - 1))) / 2)^2`` below.
     """
-    omega, beta = np.asarray(omega, dtype=np.float64), np.asarray(beta, dtype=np.float64)
+    omega = np.asarray(omega, dtype=np.float64)
+    beta = np.asarray(beta, dtype=np.float64)
     product = omega * beta
     root = (product + np.sqrt(np.maximum(product * product - 4.0 * (omega - 1.0), 0.0))) / 2.0
     return np.where(omega < best_omega(beta), root * root, omega - 1.0)

@@ -97,7 +97,8 @@ class HeatEquation(BaseEnvironment):
 
     def observe(self, t: int) -> FloatArray:
         """Diffusion at the end of the round's time step, shape (1, B)."""
-        steps, table = (self._first + t - 1).tolist(), heat_costs(*self._parameters)
+        steps = (self._first + t - 1).tolist()
+        table = heat_costs(*self._parameters)
         table.ensure(max(steps) + 1)
         self._cost = np.array([table.costs[step] for step in steps], dtype=np.int64).T
         self._others = np.minimum([table.others[step] for step in steps], self._cap).T

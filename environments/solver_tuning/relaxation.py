@@ -133,15 +133,19 @@ class Relaxation(BaseEnvironment):
                 f"{interval!r}"
             )
         size = streams.size
-        self._context_stream, self._noise = streams.context, streams.reward
-        self._lowest, self._spread, self.points = lowest, spread, points
+        self._context_stream = streams.context
+        self._noise = streams.reward
+        self._lowest = lowest
+        self._spread = spread
+        self.points = points
         self._shapes = tuple(np.full((1, size), shape) for shape in BETA[variance])
         self._omegas = np.repeat(arms[:, None], size, axis=1)
         self._solver = SorBatch(points, tolerance, cap)
         self.context = np.empty((1, size))
         self.rhs = np.empty((points * points, size))
         self._best: tuple[IntArray, IntArray] | None = None
-        self._optimal_iterations, self._unsolved = np.zeros(size), np.zeros(size)
+        self._optimal_iterations = np.zeros(size)
+        self._unsolved = np.zeros(size)
         self.problem = Problem(
             n_arms=arms.size,
             reward_range=(-float(cap), -1.0),

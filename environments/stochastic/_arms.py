@@ -100,7 +100,8 @@ def uniform_means(stream: Stream, n_arms: int, low: float, high: float) -> Float
 
 def smooth_means(stream: Stream, n_arms: int, length: float) -> FloatArray:
     """Standard normal means (K, B) that change smoothly from arm to arm: see `bandits.numerics.correlations`."""
-    root, means = root_of_correlations(positions_in_a_row(n_arms), length), empty((n_arms, stream.size))
+    root = root_of_correlations(positions_in_a_row(n_arms), length)
+    means = empty((n_arms, stream.size))
     correlated(root, stream.normals(0, n_arms), means)
     return means
 

@@ -43,7 +43,9 @@ class _Bounded(Distributions):
     """Gaussians with the means ``centres`` (K,) and one sd, before they are confined to the interval."""
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
-        self._centres, self._sd, self.support = centres, sd, interval
+        self._centres = centres
+        self._sd = sd
+        self.support = interval
         self._ends = (np.array(interval) - centres[:, None]) / sd  # in standard units, (K, 2)
         self._log_mass, self._inside = np.array([_piece(a, b) for a, b in self._ends]).T
 
@@ -63,7 +65,8 @@ def _reject(ends: FloatArray, key: Key, t: int, action: IntArray, out: FloatArra
         while not accepted:
             u, v = uniform_pair(key, b, t, attempt)
             out[b] = z = low + (high - low) * u
-            attempt, accepted = attempt + 1, log(v) < 0.5 * (peak - z) * (peak + z)
+            attempt = attempt + 1
+            accepted = log(v) < 0.5 * (peak - z) * (peak + z)
 
 
 class Truncated(_Bounded):

@@ -52,7 +52,8 @@ class Gamma(Distributions):
     """Gamma distributions of one shape; exponential ones if that is 1."""
 
     def __init__(self, means: FloatArray, shape: float) -> None:
-        self.means, self._shape = means, shape
+        self.means = means
+        self._shape = shape
         self.family, self.parameter = ("exponential", None) if shape == 1.0 else ("gamma", shape)
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
@@ -74,7 +75,8 @@ class Pareto(Distributions):
         self._log_mean = (means - self._minimum) / means  # 1 / shape: log(X / minimum) is exponential with this mean
         self.support = (float(self._minimum.min()), math.inf)
         if shape is None:
-            self.family, self.parameter = "pareto", minimum
+            self.family = "pareto"
+            self.parameter = minimum
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
@@ -87,7 +89,8 @@ class Pareto(Distributions):
 def _invert(cdf: FloatArray, ends: IntArray, action: IntArray, uniform: FloatArray, out: IntArray) -> None:
     """By bisection, the first entry of the arm's part of ``cdf``, ``ends[a]`` to ``ends[a + 1]``, above the uniform."""
     for b in range(action.size):
-        low, high = ends[action[b]], ends[action[b] + 1] - 1
+        low = ends[action[b]]
+        high = ends[action[b] + 1] - 1
         while low < high:
             middle = (low + high) >> 1
             low, high = (low, middle) if cdf[middle] > uniform[b] else (middle + 1, high)
@@ -98,7 +101,8 @@ class _Finite(Distributions):
     """Distributions on finitely many values, each with increasing values and their weights, drawn by inversion."""
 
     def __init__(self, values: Sequence[FloatArray], weights: Sequence[FloatArray]) -> None:
-        self._values, self._ends = np.concatenate(values), np.cumsum([0, *map(len, values)], dtype=np.int64)
+        self._values = np.concatenate(values)
+        self._ends = np.cumsum([0, *map(len, values)], dtype=np.int64)
         self._cdf = np.concatenate([sums / sums[-1] for sums in map(np.cumsum, weights)])
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
@@ -124,10 +128,13 @@ class Poisson(_Finite):
     family = "poisson"
 
     def __init__(self, means: FloatArray) -> None:
-        values, weights = [], []
+        values = []
+        weights = []
         for mean in means:
-            mode, reach = math.floor(mean), int(9.0 * math.sqrt(mean)) + 30
-            below, above = np.arange(mode, max(mode - reach, 0), -1.0), np.arange(mode + 1.0, mode + reach)
+            mode = math.floor(mean)
+            reach = int(9.0 * math.sqrt(mean)) + 30
+            below = np.arange(mode, max(mode - reach, 0), -1.0)
+            above = np.arange(mode + 1.0, mode + reach)
             values.append(np.concatenate([below[::-1] - 1.0, [mode], above]))
             weights.append(np.concatenate([np.cumprod(below / mean)[::-1], [1.0], np.cumprod(mean / above)]))
         super().__init__(values, weights)
@@ -160,7 +167,8 @@ class Quantiles(Distributions):
         self.support = (float(min(lows)), float(max(highs)))
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
-        uniform, reward = stream.uniform(t), np.empty(action.size)
+        uniform = stream.uniform(t)
+        reward = np.empty(action.size)
         for arm in np.unique(action):
             reward[action == arm] = self._quantiles[arm](uniform[action == arm])
         return reward

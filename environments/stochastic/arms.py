@@ -44,7 +44,8 @@ class _Stationary(BaseEnvironment):
     """K independent arms with these distributions."""
 
     def __init__(self, streams: Streams, arms: Distributions, interval: Sequence[float] | None = None) -> None:
-        self._arms, self._noise = arms, streams.reward
+        self._arms = arms
+        self._noise = streams.reward
         self.means = arms.means[:, None]
         self._gaps: FloatArray = arms.means.max() - arms.means
         self._best = np.full(streams.size, arms.means.argmax())

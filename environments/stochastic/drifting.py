@@ -45,7 +45,8 @@ class Drifting(Arms):
             raise ValueError(f"n_arms must be at least 1, got {n_arms}")
         if not 0.0 <= volatility <= 0.5:
             raise ValueError(f"volatility must lie in [0, 0.5], got {volatility:g}: it is a mean's change per round")
-        self._stream, self._volatility = streams.instance, volatility
+        self._stream = streams.instance
+        self._volatility = volatility
         super().__init__(streams, self._stream.uniforms(0, n_arms).copy(), None)
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))
 

@@ -50,10 +50,12 @@ class DriftingGaussian(Arms):
         if not 0.0 <= volatility < np.inf:
             raise ValueError(f"volatility must be finite and at least 0, got {volatility:g}: it is a mean's change")
         if means is None:
-            n_arms, prior = 10 if n_arms is None else n_arms, prior or "normal:0,0"
+            n_arms = 10 if n_arms is None else n_arms
+            prior = prior or "normal:0,0"
         start = instance(streams, PRIORS, means=means, n_arms=n_arms, prior=prior)
         levels = noise_levels(sd, len(start))
-        self._stream, self._volatility = streams.instance, volatility
+        self._stream = streams.instance
+        self._volatility = volatility
         super().__init__(streams, start + np.zeros(streams.size), levels)
         self.problem = Problem(n_arms=len(start), noise_sd=levels.copy())
 

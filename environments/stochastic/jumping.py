@@ -40,7 +40,9 @@ class Jumping(Arms):
             raise ValueError(f"every must be at least 1 round, got {every:g}")
         if not 0.0 <= low <= high <= 1.0:
             raise ValueError(f"low and high must lie in [0, 1], the lower number first, got {low:g} and {high:g}")
-        self._when, self._drawn, self._range = streams.context, streams.instance, (low, high)
+        self._when = streams.context
+        self._drawn = streams.instance
+        self._range = (low, high)
         self._chance = 1.0 / every
         super().__init__(streams, uniform_means(streams.instance, n_arms, low, high), None)
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))

@@ -44,8 +44,11 @@ class ReplacedArms(Arms):
         for name, value in (("a", a), ("b", b)):
             if not 0.01 <= value <= 1e12:
                 raise ValueError(f"{name} must lie in [0.01, 1e12], got {value:g}: Beta(1, 1) is uniform")
-        self._when, self._drawn, self._replaced = streams.context, streams.instance, replaced
-        self._a, self._b = np.full((n_arms, streams.size), a), np.full((n_arms, streams.size), b)
+        self._when = streams.context
+        self._drawn = streams.instance
+        self._replaced = replaced
+        self._a = np.full((n_arms, streams.size), a)
+        self._b = np.full((n_arms, streams.size), b)
         super().__init__(streams, self._drawn.betas(0, self._a, self._b), None)
         self._new: IntArray | None = None
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))

@@ -63,8 +63,13 @@ class AttentionRegression:
         checks.not_negative("noise_std", noise_std, 1000)
         checks.at_least("contexts", contexts, 1)
         checks.at_least("steps", steps, 1)
-        self.method, self.data, self.examples, self.d = method, data, examples, d
-        self.noise_std, self.contexts, self.steps = noise_std, contexts, steps
+        self.method = method
+        self.data = data
+        self.examples = examples
+        self.d = d
+        self.noise_std = noise_std
+        self.contexts = contexts
+        self.steps = steps
 
     def run(self, batch: Batch) -> None:
         """Log ``unexplained``, and of functions in a plane the ``projection_error`` of what was learnt."""
@@ -93,7 +98,8 @@ class AttentionRegression:
         if self.data == "diabetes":
             patients = Patients(batch.noise("split", dtype=torch.float64))
             return lambda noise, contexts, new: patients.draw(noise, contexts, self.examples, new=new)
-        basis, slope = self._plane(batch), _SLOPES[self.data]
+        basis = self._plane(batch)
+        slope = _SLOPES[self.data]
         return lambda noise, contexts, new: draw_contexts(
             noise,
             contexts,

@@ -63,8 +63,13 @@ class AttentionWindow:
         checks.whole("d", d, 2, 100)
         checks.at_least("contexts", contexts, 1)
         checks.at_least("steps", steps, 1)
-        self.method, self.d, self.contexts, self.steps = method, d, contexts, steps
-        self.lipschitz, self.noise_std, self.examples = lipschitz, noise_std, examples
+        self.method = method
+        self.d = d
+        self.contexts = contexts
+        self.steps = steps
+        self.lipschitz = lipschitz
+        self.noise_std = noise_std
+        self.examples = examples
 
     def run(self, batch: Batch) -> None:
         """Log ``kappa``, ``signal`` = n L^2 / sigma^2, and ``excess_error``, relative to the best window's error."""

@@ -57,8 +57,12 @@ class DigitDDIM:
         checks.probability("training", training)
         checks.at_least("model_seed", model_seed, 0)
         checks.choice("precision", precision, ("float64", "float32"))
-        self.network, self.steps, self.eta, self.precision = network, steps, eta, precision
-        self.training, self.model_seed = training, model_seed
+        self.network = network
+        self.steps = steps
+        self.eta = eta
+        self.precision = precision
+        self.training = training
+        self.model_seed = model_seed
 
     def needs(self) -> Sequence[Training]:
         """The network, unless it keeps its initial weights."""
@@ -74,7 +78,8 @@ class DigitDDIM:
         from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
         from bandits.neural.training.loop import untrained
 
-        recipe, digits = RECIPES[self.network], load_digits()
+        recipe = RECIPES[self.network]
+        digits = load_digits()
         dtype = torch.float64 if self.precision == "float64" else torch.float32
         if self.training:
             (need,) = self.needs()

@@ -77,8 +77,11 @@ class EditMnist(Edit):
         at_least("model_seed", model_seed, 0)
         share("training", training, "the recipes' steps")
         choice("precision", precision, ("float32", "float64"))
-        self.edit, self.part = edit, part
-        self.model_seed, self.training, self.precision = model_seed, training, precision
+        self.edit = edit
+        self.part = part
+        self.model_seed = model_seed
+        self.training = training
+        self.precision = precision
 
     @property
     def headline(self) -> tuple[str, ...]:
@@ -122,7 +125,8 @@ class EditMnist(Edit):
         truth, shown, asked = (part.to(batch.device) for part in self._images(batch.replications))
         truth = truth.to(dtype)
         given = strokes(truth) if self.edit == "strokes" else truth
-        z, options = codec.encode(given), dict(self.options)
+        z = codec.encode(given)
+        options = dict(self.options)
         empty = torch.full_like(asked, SETTINGS["mnist_flow"]["classes"])
         if self.method == "null_text":
             model = ByVectors(model)
@@ -160,8 +164,10 @@ class EditMnist(Edit):
         from bandits.neural.methods.diffusion.models.data import load_mnist
 
         images = load_mnist()
-        x, shown = getattr(images, self.part), getattr(images, f"{self.part}_labels")
-        candidates, asked = torch.arange(len(x), device=x.device), shown
+        x = getattr(images, self.part)
+        shown = getattr(images, f"{self.part}_labels")
+        candidates = torch.arange(len(x), device=x.device)
+        asked = shown
         if self.edit == "digit":
             candidates = torch.isin(shown, torch.tensor(list(PAIRS), device=x.device)).nonzero()[:, 0]
             asked = torch.tensor([PAIRS.get(int(label), -1) for label in shown], device=x.device)

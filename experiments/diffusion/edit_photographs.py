@@ -76,9 +76,13 @@ class EditPhotographs(ShowsPhotographs, Edit):
             text(name, value)
         if not model:
             raise ValueError("model is required: give the folder of a Flux or Stable Diffusion 3 pipeline with --model")
-        self.prompt, self.model, self.weights = prompt, model, weights
+        self.prompt = prompt
+        self.model = model
+        self.weights = weights
         self._show(images, images_digest)
-        self.size, self.guidance, self.dtype = size, guidance, dtype
+        self.size = size
+        self.guidance = guidance
+        self.dtype = dtype
 
     def check(self) -> None:
         """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
@@ -100,7 +104,8 @@ class EditPhotographs(ShowsPhotographs, Edit):
         side = examine(self.model).side_of(self.size)
         pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype)
         image = load_photographs(batch.replications, side, self.images).to(batch.device)
-        options, noise = dict(self.options), batch.noise("sampling")
+        options = dict(self.options)
+        noise = batch.noise("sampling")
         conditions = pipeline.conditions(self.prompt, self.guidance)
         if "scale" in options:
             conditions["scale"] = options.pop("scale")

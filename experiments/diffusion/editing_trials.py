@@ -45,7 +45,9 @@ class Edit:
         whole("steps", steps, 2, 1000)
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'eta': 0.9}}, got {options!r}")
-        self.method, self.steps, self.options = method, steps, dict(options or {})
+        self.method = method
+        self.steps = steps
+        self.options = dict(options or {})
         for name, value in self.options.items():
             if name not in TAKES[method]:
                 known = ", ".join(TAKES[method]) or "none"

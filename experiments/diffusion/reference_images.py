@@ -75,7 +75,8 @@ class ReferenceMnist(StyleMnist):
         choice("guided_by", guided_by, ("digit", "prompt"))
         whole("longer", longer, 1, 100)
         self.attention, self._steering = METHODS[method]
-        self.guided_by, self.longer = guided_by, longer
+        self.guided_by = guided_by
+        self.longer = longer
         self.rescaled = 0.7 if guided_by == "prompt" else 0.0
 
     @property

@@ -74,7 +74,10 @@ class Restore:
         built_in = method not in OWN
         for name, value in options.items() if built_in else ():
             _check_option(method, name, value)
-        self.method, self.operator, self.sigma_y, self.steps = method, operator, sigma_y, steps
+        self.method = method
+        self.operator = operator
+        self.sigma_y = sigma_y
+        self.steps = steps
         if built_in and "projection" in takes:  # the adjoint of averages would make images too faint
             options.setdefault("projection", "pinv" if operator == "pool" else "adjoint")
         own = {"steps": steps, "sigma_y": sigma_y}
@@ -181,7 +184,8 @@ class RestoreMixture(Restore):
         several = 4 * self.chains
         draws = posterior.repeated(several).sample(Chains(noise("posterior"), several))
         exact = model.codec.decode(draws).reshape(batch.size, several, -1)
-        mean, spread = model.codec.decode(posterior.mean()).flatten(1), posterior.covariance().diagonal(dim1=1, dim2=2)
+        mean = model.codec.decode(posterior.mean()).flatten(1)
+        spread = posterior.covariance().diagonal(dim1=1, dim2=2)
         batch.log(self.steps, "energy_distance", energy_distance(drawn, exact))
         batch.log(self.steps, "mean_error", (drawn.mean(1) - mean).norm(dim=1))
         batch.log(self.steps, "spread_ratio", drawn.var(1).sum(1) / spread.sum(1))

@@ -78,7 +78,9 @@ class RestoreImages(Restore):
             raise ValueError(f"part must be 'test' or 'validation', got {part!r}")
         at_least("model_seed", model_seed, 0)
         share("training", training, "the recipes' steps")
-        self.part, self.model_seed, self.training = part, model_seed, training
+        self.part = part
+        self.model_seed = model_seed
+        self.training = training
 
     @property
     def items(self) -> int:
@@ -91,7 +93,8 @@ class RestoreImages(Restore):
 
     def _networks(self) -> dict[str, Training]:
         """What is trained, by the part that it plays."""
-        images, judge = self.images, {"judge": Training(self.images.judge)}
+        images = self.images
+        judge = {"judge": Training(self.images.judge)}
         if self.method in CLASSICAL and not on_pixels(self.method):
             return judge
         if on_pixels(self.method):
@@ -122,7 +125,8 @@ class RestoreImages(Restore):
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
 
         dtype = getattr(torch, self.precision)
-        images, chosen = load_images(self.images.data), [r % self.items for r in batch.replications]
+        images = load_images(self.images.data)
+        chosen = [r % self.items for r in batch.replications]
         truth = getattr(images, self.part)[chosen].to(batch.device, dtype)
         drawn = batch.noise("operator", dtype=dtype)
         operator = operator_of(self.operator, tuple(truth.shape[1:]), drawn, factor=self.images.factor)
@@ -131,7 +135,8 @@ class RestoreImages(Restore):
             role: batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
             for role, need in self._networks().items()
         }
-        judge, noise = models.pop("judge"), batch.noise("sampling", dtype=dtype)
+        judge = models.pop("judge")
+        noise = batch.noise("sampling", dtype=dtype)
         schedule = schedule_of(SETTINGS[self.images.pixel if on_pixels(self.method) else self.images.latent])
         run = restore(self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
         restored = run.x.clamp(-1, 1)

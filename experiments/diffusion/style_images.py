@@ -81,9 +81,13 @@ class StyleMnist:
         choice("part", part, tuple(_COUNTS))
         at_least("model_seed", model_seed, 0)
         share("training", training, "the recipes' steps")
-        self.method, self.steps, self.scale = method, steps, scale
+        self.method = method
+        self.steps = steps
+        self.scale = scale
         self.options = checked_options(method, options, self.takes[method])
-        self.part, self.model_seed, self.training = part, model_seed, training
+        self.part = part
+        self.model_seed = model_seed
+        self.training = training
 
     @property
     def items(self) -> int:
@@ -144,7 +148,8 @@ class StyleMnist:
         codec, flow, features, judge, reader = (
             batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs()
         )
-        chosen, labels = [r % self.items for r in batch.replications], f"{self.part}_labels"
+        chosen = [r % self.items for r in batch.replications]
+        labels = f"{self.part}_labels"
         grey, reference, shown, style = (
             getattr(load_images(source), name)[chosen].to(batch.device)
             for source, name in (("mnist", self.part), ("painted", self.part), ("painted", labels), ("styles", labels))
@@ -154,7 +159,8 @@ class StyleMnist:
         wanted = colours = torch.tensor(STYLES, device=batch.device)[style]
         with torch.no_grad():
             latents = codec.encode(grey)
-        schedule, noise = scaled_linear(), batch.noise("sampling")
+        schedule = scaled_linear()
+        noise = batch.noise("sampling")
         model = self.model(flow, codec, tuple(latents.shape[1:]), schedule, batch.device)
         unknown = torch.full_like(asked, SETTINGS[self.flow]["classes"])
         cond, uncond = self.prompts(asked, unknown, torch.cat([latents.flatten(1), wanted.flatten(1)], 1))
@@ -166,7 +172,8 @@ class StyleMnist:
                 self.steering, diffusion, noise.normal(model.size), lambda z: cost(model.paint(z)), **self.options
             )
             x, colours = model.paint(z).clamp(-1, 1), model.colours(z).clamp(-1, 1)  # what a screen can show
-        in_style, recognised = classifier_agreement(judge, x, style), classifier_agreement(reader, x, asked)
+        in_style = classifier_agreement(judge, x, style)
+        recognised = classifier_agreement(reader, x, asked)
         batch.log(self.steps, "in_style", in_style)
         batch.log(self.steps, "recognised", recognised)
         batch.log(self.steps, "leaked", classifier_agreement(reader, x, shown))

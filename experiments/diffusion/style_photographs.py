@@ -91,10 +91,16 @@ class StylePhotographs(ShowsPhotographs):
         self.options = checked_options(method, options, ReferenceMnist.takes[method])
         if not model:
             raise ValueError("model is required: give the folder of a Stable Cascade pipeline with --model")
-        self.method, self.prompt, self.steps = method, prompt, steps
-        self.model, self.weights = model, weights
+        self.method = method
+        self.prompt = prompt
+        self.steps = steps
+        self.model = model
+        self.weights = weights
         self._show(images, images_digest)
-        self.size, self.guidance, self.decoder_steps, self.dtype = size, guidance, decoder_steps, dtype
+        self.size = size
+        self.guidance = guidance
+        self.decoder_steps = decoder_steps
+        self.dtype = dtype
 
     def check(self) -> None:
         """Refuse a pipeline that is missing, cannot be used, or is another; and a size that does not fit it."""
@@ -130,7 +136,8 @@ class StylePhotographs(ShowsPhotographs):
             scale=self.guidance,
             rescaled=0.7,
         )
-        cost, start = features_cost(pipeline.style, reference), noise.normal(*pipeline.shape(side))
+        cost = features_cost(pipeline.style, reference)
+        start = noise.normal(*pipeline.shape(side))
         options = self.options if steering == "none" else {"anchor": 1 / start[0].numel(), **self.options}
         z = steered(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
         generators = [torch.Generator().manual_seed(seed) for seed in batch.torch_seeds]

@@ -96,7 +96,10 @@ class LanguageModel:
         checks.choice("data", data, _DATA)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
             checks.text(name, value)
-        self.text, self.text_digest, self.model, self.weights = text, text_digest, model, weights
+        self.text = text
+        self.text_digest = text_digest
+        self.model = model
+        self.weights = weights
         self.data = "own" if text or model else data
         if anchors == "deciding" and self.data != "rare_word":
             raise ValueError(
@@ -114,10 +117,19 @@ class LanguageModel:
         checks.at_least("texts", texts, 1)
         checks.positive("lr", lr)
         checks.not_negative("lr", lr, checks.HUGE)
-        self.released, self.length, self.heads = released, length, heads
-        self.method, self.gamma, self.anchors, self.most = method, gamma, anchors, most
-        self.words, self.width, self.blocks = words, width, blocks
-        self.steps, self.texts, self.lr = steps, texts, lr
+        self.released = released
+        self.length = length
+        self.heads = heads
+        self.method = method
+        self.gamma = gamma
+        self.anchors = anchors
+        self.most = most
+        self.words = words
+        self.width = width
+        self.blocks = blocks
+        self.steps = steps
+        self.texts = texts
+        self.lr = lr
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -218,7 +230,8 @@ class AnchoredTables:
     def __init__(self, *, context: str = "anchor", texts: int = 200) -> None:
         checks.choice("context", context, ("anchor", "all"))
         checks.at_least("texts", texts, 1)
-        self.context, self.texts = context, texts
+        self.context = context
+        self.texts = texts
 
     def run(self, batch: Batch) -> None:
         """Log ``excess``: nats per text above the language's entropy."""
@@ -230,6 +243,7 @@ class AnchoredTables:
         for seed in batch.noise("language").seeds():
             random = np.random.default_rng(seed)
             star = Star(random)
-            known, new = star.draw(random, self.texts), star.draw(random, 2000)
+            known = star.draw(random, self.texts)
+            new = star.draw(random, 2000)
             excess.append(surprise_of_tables(known, new, anchored=self.context == "anchor") - star.entropy)
         batch.log(self.texts, "excess", np.array(excess))

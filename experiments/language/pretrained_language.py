@@ -46,7 +46,9 @@ class PretrainedLanguage:
         checks.text("model", model)
         checks.text("text", text)
         checks.at_least("length", length, 2)
-        self.model, self.text, self.length = model, text, length
+        self.model = model
+        self.text = text
+        self.length = length
 
     def check(self) -> None:
         """Refuse a folder without a model, and a text that is not there."""
@@ -76,7 +78,8 @@ class PretrainedLanguage:
         batch.weights.append(f"model: {digest_of(model)}")
         masked = finds_hidden_words(model.config)
         ends = _beginning(tokenizer, masked), tokenizer.sep_token_id if masked else None
-        predict, surprises = partial(_logits, model, *ends), []
+        predict = partial(_logits, model, *ends)
+        surprises = []
         for passage, seed in zip(self._passages(batch), batch.noise("masks").seeds(), strict=True):
             tokens = tokenizer(passage, add_special_tokens=False, verbose=False)["input_ids"]
             check_tokens(tokens, tokenizer, model.config, around=2 if masked else 1)
@@ -145,7 +148,8 @@ def _bounded(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: in
     from bandits.neural.methods.language.masked_diffusion import hide, surprise
     from bandits.neural.noise import Noise
 
-    noise, views = Noise(seed, range(1), x.device), torch.arange(_VIEWS, device=x.device)
+    noise = Noise(seed, range(1), x.device)
+    views = torch.arange(_VIEWS, device=x.device)
     share = (noise.uniform(1)[0] + views) / _VIEWS  # spread over all numbers of hidden tokens
     z, weight = hide(x.expand(_VIEWS, -1), noise.uniform(_VIEWS, len(x))[0], 1 + (share * len(x)).long(), mask)
     logits = predict(z)[:, 1:]

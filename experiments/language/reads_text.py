@@ -38,7 +38,11 @@ class ReadsText:
         checks.at_least("rank", rank, 1)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
             checks.text(name, value)
-        self.length, self.text, self.text_digest, self.model, self.weights = length, text, text_digest, model, weights
+        self.length = length
+        self.text = text
+        self.text_digest = text_digest
+        self.model = model
+        self.weights = weights
         self.rank = rank
 
     @classmethod

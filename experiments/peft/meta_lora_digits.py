@@ -69,8 +69,14 @@ class MetaLoraDigits:
             raise BadParameter(f"shots must list the numbers of samples of a new task, got {shots!r}")
         for n in shots:
             checks.whole("shots", n, 1, *_MOST_SHOTS[suite])
-        self.method, self.suite, self.tasks, self.shots = method, suite, tasks, tuple(shots)
-        self.rank, self.epochs, self.outer, self.steps = rank, epochs, outer, steps
+        self.method = method
+        self.suite = suite
+        self.tasks = tasks
+        self.shots = tuple(shots)
+        self.rank = rank
+        self.epochs = epochs
+        self.outer = outer
+        self.steps = steps
 
     @property
     def larger_is_better(self) -> tuple[str, ...]:
@@ -90,7 +96,8 @@ class MetaLoraDigits:
         base = self._retrained(digit_networks(noise("start")), data.train, noise("adapters"))
         record = sorted({self.steps * i // 10 for i in range(11)})
         for n in self.shots:
-            few, start = few_shot(noise("few"), data.new, n), noise("fine-tuning")
+            few = few_shot(noise("few"), data.new, n)
+            start = noise("fine-tuning")
             path = fine_tune(base, few, data.test, start, rank=self.rank, steps=self.steps, record=record)
             for step, accuracy in path.items():
                 batch.log(step, f"accuracy_{n}", accuracy.mean(1))

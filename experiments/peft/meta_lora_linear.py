@@ -70,9 +70,16 @@ class MetaLoraLinear:
         checks.not_negative("noise_std", noise_std, checks.HUGE)
         for field, count in {"outer": outer, "restarts": restarts, "steps": steps}.items():
             checks.at_least(field, count, 1)
-        self.method, self.d, self.k, self.tasks = method, d, k, tasks
-        self.samples, self.new_samples, self.noise_std = samples, new_samples, noise_std
-        self.outer, self.restarts, self.steps = outer, restarts, steps
+        self.method = method
+        self.d = d
+        self.k = k
+        self.tasks = tasks
+        self.samples = samples
+        self.new_samples = new_samples
+        self.noise_std = noise_std
+        self.outer = outer
+        self.restarts = restarts
+        self.steps = steps
 
     def run(self, batch: Batch) -> None:
         """Log ``test_error`` by step of fine-tuning, and ``base_error`` |A - A*|_F of what was retrained."""

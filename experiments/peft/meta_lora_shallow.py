@@ -58,9 +58,15 @@ class MetaLoraShallow:
             checks.at_least(field, count, 1)
         checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
         checks.not_negative("noise_std", noise_std, checks.HUGE)
-        self.method, self.d, self.k, self.tasks = method, d, k, tasks
-        self.samples, self.new_samples, self.noise_std = samples, new_samples, noise_std
-        self.epochs, self.steps = epochs, steps
+        self.method = method
+        self.d = d
+        self.k = k
+        self.tasks = tasks
+        self.samples = samples
+        self.new_samples = new_samples
+        self.noise_std = noise_std
+        self.epochs = epochs
+        self.steps = steps
 
     def run(self, batch: Batch) -> None:
         """Log ``test_loss``, against outputs without noise, by step of fine-tuning."""
@@ -72,7 +78,8 @@ class MetaLoraShallow:
         noise = partial(batch.noise, dtype=torch.float64)
 
         truth = draw_shallow(noise("tasks"), d=self.d, k=self.k, tasks=self.tasks)
-        old, last = slice(0, self.tasks), slice(self.tasks, None)
+        old = slice(0, self.tasks)
+        last = slice(self.tasks, None)
         new = observe(noise("new task"), truth, last, samples=self.new_samples, noise_std=self.noise_std)
         test = observe(noise("test"), truth, last, samples=1000, noise_std=0.0)
         net = init_net(noise("start"), self.d)

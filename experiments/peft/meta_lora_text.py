@@ -21,7 +21,9 @@ if TYPE_CHECKING:
 
 __all__ = ["METHODS", "MetaLoraText"]
 
-_ADAPTER, _LAST, _ALL = ("adapter", "last layer"), ("last layer",), ("transformer", "last layer")
+_ADAPTER = ("adapter", "last layer")
+_LAST = ("last layer",)
+_ALL = ("transformer", "last layer")
 METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {  # what is each user's own: before, and now
     "lora_ml": (_ADAPTER, _ADAPTER),
     "standard_retraining": ((), _ADAPTER),
@@ -123,12 +125,19 @@ class MetaLoraText(ReadsText):
                 f"{list(rates)}: set both"
             )
         checks.choice("precision", precision, ("float32", "bfloat16"))
-        self.head_rate, self.tune, self.precision = head_rate, tune, precision
+        self.head_rate = head_rate
+        self.tune = tune
+        self.precision = precision
         self._note = ""  # what was shortened or left out of dialogues
         self._read(length, text, text_digest, model, weights, rank)
-        self.method, self.readers, self.retraining = method, readers, retraining
-        self.retraining_rates, self.rates = tuple(retraining_rates), tuple(rates)
-        self.new, self.marked, self.steps = new, marked, steps
+        self.method = method
+        self.readers = readers
+        self.retraining = retraining
+        self.retraining_rates = tuple(retraining_rates)
+        self.rates = tuple(rates)
+        self.new = new
+        self.marked = marked
+        self.steps = steps
 
     def run(self, batch: Batch) -> None:
         """Log the ``accuracy`` on held-out passages, the mean over new users."""
@@ -139,13 +148,15 @@ class MetaLoraText(ReadsText):
         if self._note:
             warnings.warn(self._note, stacklevel=1)
         before, others, new = self._groups(subjects, batch)
-        best, chosen = -1.0, (transformer, 0.0, 0.0)
+        best = -1.0
+        chosen = (transformer, 0.0, 0.0)
         for retraining_lr, rates in self.candidates():
             retrained = self._retrained(transformer, before, retraining_lr)
             for lr in rates:
                 accuracy = self._accuracy(retrained, others, lr) if self.tune else 0.0
                 if accuracy > best:
-                    best, chosen = accuracy, (retrained, retraining_lr, lr)
+                    best = accuracy
+                    chosen = (retrained, retraining_lr, lr)
         retrained, retraining_lr, lr = chosen
         batch.log(self.steps, "accuracy", self._accuracy(retrained, new, lr))
         batch.log(self.steps, "lr", lr)
@@ -159,7 +170,8 @@ class MetaLoraText(ReadsText):
         """
         if METHODS[self.method][0] is not None:
             return [(retraining_lr, self.rates) for retraining_lr in self.retraining_rates]
-        least, count = min(self.rates), len(self.rates) * len(self.retraining_rates)
+        least = min(self.rates)
+        count = len(self.rates) * len(self.retraining_rates)
         factor = (max(self.rates) / least) ** (1 / max(count - 1, 1))
         first = self.head_rate if self.method == "last_layer" else None
         return [(0.0, [(first or _SCALE.get(self.method, 1.0) * least) * factor**i for i in range(count)])]

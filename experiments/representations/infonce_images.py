@@ -63,8 +63,14 @@ class InfoNCEImages:
         checks.positive("beta", beta)
         checks.not_negative("beta", beta, checks.HUGE)
         checks.at_least("steps", steps, 1)
-        self.method, self.data, self.strength, self.size = method, data, strength, size
-        self.width, self.pairs, self.beta, self.steps = width, pairs, beta, steps
+        self.method = method
+        self.data = data
+        self.strength = strength
+        self.size = size
+        self.width = width
+        self.pairs = pairs
+        self.beta = beta
+        self.steps = steps
 
     @property
     def control(self) -> bool:
@@ -104,7 +110,8 @@ class InfoNCEImages:
         from bandits.neural.methods.representations.infonce import Sphere, learn
         from bandits.neural.training.networks import Networks
 
-        noise, pixels = batch.noise("augmentations", dtype=x.dtype), x[0].numel()
+        noise = batch.noise("augmentations", dtype=x.dtype)
+        pixels = x[0].numel()
         encoders = Networks(
             lambda: nn.Sequential(
                 nn.Flatten(), nn.Linear(pixels, self.width), nn.ReLU(), nn.Linear(self.width, self.size), Sphere()

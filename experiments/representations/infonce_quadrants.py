@@ -63,8 +63,13 @@ class InfoNCEQuadrants:
         checks.positive("beta", beta)
         checks.not_negative("beta", beta, checks.HUGE)
         checks.at_least("steps", steps, 1)
-        self.method, self.radius, self.frequency, self.widths = method, radius, frequency, tuple(widths)
-        self.points, self.beta, self.steps = points, beta, steps
+        self.method = method
+        self.radius = radius
+        self.frequency = frequency
+        self.widths = tuple(widths)
+        self.points = points
+        self.beta = beta
+        self.steps = steps
 
     @property
     def control(self) -> bool:
@@ -91,7 +96,8 @@ class InfoNCEQuadrants:
             loss = learn(encoders, lambda: (augmented(), augmented()), beta=self.beta, steps=self.steps, lr=0.01)
             batch.log(self.steps, "loss", loss)
         with torch.no_grad():
-            code, moved = code_of(encoders(x)), torch.stack([code_of(encoders(augmented())) for _ in range(8)])
+            code = code_of(encoders(x))
+            moved = torch.stack([code_of(encoders(augmented())) for _ in range(8)])
         batch.log(self.steps, "homogeneity", homogeneity(code, _CLUSTERS))
         batch.log(self.steps, "codes", torch.nn.functional.one_hot(code, 4).amax(1).sum(1))
         batch.log(self.steps, "cut", (moved != moved[0]).any(0).double().mean(1))

@@ -62,8 +62,12 @@ class MultitaskDigits:
         checks.at_least("tasks", tasks, 1)
         checks.at_least("samples", samples, 1)
         checks.at_least("neurons", neurons, 1)
-        self.method, self.labelled, self.unseen, self.tasks = method, labelled, unseen, tasks
-        self.samples, self.neurons = samples, neurons
+        self.method = method
+        self.labelled = labelled
+        self.unseen = unseen
+        self.tasks = tasks
+        self.samples = samples
+        self.neurons = neurons
 
     def run(self, batch: Batch) -> None:
         """Log the ``accuracy`` on images that were not labelled."""
@@ -75,7 +79,8 @@ class MultitaskDigits:
         noise = partial(batch.noise, dtype=torch.float64)
 
         pixels, labels = images("mnist")
-        x, digit = pixels.flatten(1).to(batch.device), torch.from_numpy(labels).to(batch.device)
+        x = pixels.flatten(1).to(batch.device)
+        digit = torch.from_numpy(labels).to(batch.device)
         x = (x - x.mean(0)) / x.std(0).mean()
         known = digit < 10 - self.unseen
         old = known & (torch.arange(len(x), device=x.device) < _OLD_IMAGES)
@@ -87,7 +92,8 @@ class MultitaskDigits:
                 W = learn_features(W, self._old_tasks(x[old], digit[old], noise("tasks")))
             features = relu_features(W, noise("bias").normal(self.neurons), features)
         order = noise("new task").permutation(int(new.sum()))
-        shown, asked = order[:, : self.labelled], order[:, self.labelled :]
+        shown = order[:, : self.labelled]
+        asked = order[:, self.labelled :]
         kinds = torch.nn.functional.one_hot(digit[new], 10).to(x.dtype)
         rows = torch.arange(batch.size, device=x.device)[:, None]
         features = features[:, new]
@@ -99,7 +105,8 @@ class MultitaskDigits:
         """Tasks with labels 1 for a random half of the digits, and -1 for the others; both steps have own images."""
         import torch
 
-        halves, kinds = noise.permutation(len(x)).tensor_split(2, dim=1), 10 - self.unseen
+        halves = noise.permutation(len(x)).tensor_split(2, dim=1)
+        kinds = 10 - self.unseen
         sides = [torch.where(noise.permutation(kinds) < kinds // 2, 1, -1).to(x.dtype) for _ in range(self.tasks)]
         for side in sides[:1] * self.tasks if self.method == "single_task" else sides:
             parts = iter(halves)

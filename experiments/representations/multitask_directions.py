@@ -59,8 +59,12 @@ class MultitaskDirections:
         for field, count in {"tasks": tasks, "samples": samples, "labelled": labelled}.items():
             checks.at_least(field, count, 1)
         checks.at_least("neurons", neurons, 3, "there are three directions to find")
-        self.method, self.dimension, self.tasks = method, dimension, tasks
-        self.samples, self.neurons, self.labelled = samples, neurons, labelled
+        self.method = method
+        self.dimension = dimension
+        self.tasks = tasks
+        self.samples = samples
+        self.neurons = neurons
+        self.labelled = labelled
 
     def run(self, batch: Batch) -> None:
         """Log the ``accuracy`` on the new task, and the ``alignment`` of the features with the hidden coordinates.
@@ -77,7 +81,8 @@ class MultitaskDirections:
         d = self.dimension
         M = torch.linalg.qr(noise("hidden").normal(d, 3))[0].mT
         W = self._features(noise("weights").normal(self.neurons, d) / d**0.5, M, noise("tasks"))
-        x, new = noise("new task").normal(self.labelled, d), noise("test").normal(_ASKED, d)
+        x = noise("new task").normal(self.labelled, d)
+        new = noise("test").normal(_ASKED, d)
         bias = noise("bias").normal(self.neurons)
         known, asked = (relu_features(W, bias, points) for points in (x, new))
         predicted = probe(known, _new_task(x @ M.mT)[..., None], asked)[..., 0]

@@ -52,8 +52,12 @@ class _OnDigits(ABC):
         checks.whole("at_hand", at_hand, 1, _LEARNT, f"there are {_LEARNT} images to keep")
         checks.text("images", images)
         checks.text("images_digest", images_digest)
-        self.steps, self.at_hand, self.width, self.training = steps, at_hand, width, training
-        self.images, self.images_digest = images, images_digest
+        self.steps = steps
+        self.at_hand = at_hand
+        self.width = width
+        self.training = training
+        self.images = images
+        self.images_digest = images_digest
         if images:
             from bandits.neural.methods.unlearning.own_images import classified
 
@@ -90,7 +94,8 @@ class _OnDigits(ABC):
         kept, forgotten = self._samples(digits, batch.noise("samples"))
         nets = self._start(batch, digits, kept, forgotten)
         at_hand = (kept[0][:, : self.at_hand], kept[1][:, : self.at_hand])
-        readout, noise = Labels(*self.questions(digits.classes)), batch.noise("method")
+        readout = Labels(*self.questions(digits.classes))
+        noise = batch.noise("method")
         request = Request(nets, at_hand, forgotten, readout, noise, steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
@@ -107,7 +112,8 @@ class _OnDigits(ABC):
 
         own = classified(self.images)
         tested = min(len(own.label) // 6, _MOST_TESTED)
-        pixels, label = torch.from_numpy(own.pixels), torch.from_numpy(own.label)
+        pixels = torch.from_numpy(own.pixels)
+        label = torch.from_numpy(own.label)
         return divide(pixels, label, noise, len(label) - tested, tested, own.classes)
 
     def _network(self, outputs: int) -> nn.Module:
@@ -131,7 +137,9 @@ class _OnDigits(ABC):
             return Networks(lambda: self._network(sum(questions)), batch.noise("weights"))
 
         def trained() -> Networks:
-            nets, noise, readout = fresh(), batch.noise("training"), Labels(*questions)
+            nets = fresh()
+            noise = batch.noise("training")
+            readout = Labels(*questions)
             fit(nets, [self._before(digits, kept)], readout, noise, steps=self.training // 3 or 1)
             fit(nets, [kept] if self.control else [kept, forgotten], readout, noise, steps=self.training)
             return nets
@@ -281,7 +289,8 @@ class UnlearningCollapse(_OnDigits):
         colour = digits.digit.clone()
         others = 1 + ((digits.classes - 1) * noise.uniform(exceptions)).long()
         colour[:, -exceptions:] = (colour[:, -exceptions:] + others) % digits.classes
-        x, y = coloured(1 - digits.x, colour), digits.digit[..., None]
+        x = coloured(1 - digits.x, colour)
+        y = digits.digit[..., None]
         return (x[:, :-exceptions], y[:, :-exceptions]), (x[:, -exceptions:], y[:, -exceptions:])
 
     def _before(self, digits: DrawnDigits, kept: Samples) -> Samples:

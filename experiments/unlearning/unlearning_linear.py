@@ -57,8 +57,11 @@ class UnlearningLinear:
         for field, count in {"training": training, "steps": steps, "kept": kept, "forgotten": forgotten}.items():
             checks.at_least(field, count, 1)
         checks.at_least("dimension", dimension, kept + forgotten, "the model must be able to fit all samples")
-        self.training, self.steps, self.dimension = training, steps, dimension
-        self.kept, self.forgotten = kept, forgotten
+        self.training = training
+        self.steps = steps
+        self.dimension = dimension
+        self.kept = kept
+        self.forgotten = forgotten
 
     def run(self, batch: Batch) -> None:
         """Log the ``distance`` to the smallest model that fits what is kept, relative to its size."""
@@ -89,7 +92,8 @@ class UnlearningLinear:
         import torch
 
         noise = batch.noise("data", dtype=torch.float64)
-        x, truth = noise.normal(self.kept + self.forgotten, self.dimension), noise.normal(self.dimension)
+        x = noise.normal(self.kept + self.forgotten, self.dimension)
+        truth = noise.normal(self.dimension)
         y = x @ truth[..., None] / self.dimension**0.5
         return (x[:, : self.kept], y[:, : self.kept]), (x[:, self.kept :], -y[:, self.kept :])
 

@@ -54,7 +54,9 @@ class UnlearningPoison:
         self.method = Method(method, (*REGRESSION, "oracle", "zero"), options, "unlearning_poison")
         for field, count in {"steps": steps, "width": width, "training": training}.items():
             checks.at_least(field, count, 1)
-        self.steps, self.width, self.training = steps, width, training
+        self.steps = steps
+        self.width = width
+        self.training = training
 
     @property
     def control(self) -> bool:
@@ -99,7 +101,8 @@ class UnlearningPoison:
             return Networks(self._network, batch.noise("weights"))
 
         def trained() -> tuple[Networks, Tensor]:
-            nets, parts = fresh(), [kept] if self.control else [kept, poisoned]
+            nets = fresh()
+            parts = [kept] if self.control else [kept, poisoned]
             x, y = (torch.cat(part, 1) for part in zip(*parts, strict=True))
             optimiser = AdamW(nets.parameters(), lr=1e-3, fused=True)
             return nets, descend(lambda: (nets(x) - y).square().mean((1, 2)), optimiser, self.training)
@@ -114,5 +117,6 @@ class UnlearningPoison:
     def _network(self) -> nn.Module:
         from torch import nn
 
-        first, second = nn.Linear(1, self.width), nn.Linear(self.width, self.width)
+        first = nn.Linear(1, self.width)
+        second = nn.Linear(self.width, self.width)
         return nn.Sequential(first, nn.SiLU(), second, nn.SiLU(), nn.Linear(self.width, 1))

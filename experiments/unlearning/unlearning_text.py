@@ -84,8 +84,13 @@ class UnlearningText(ReadsText):
         checks.positive("lr", lr)
         checks.not_negative("lr", lr, checks.HUGE)
         self._read(length, text, text_digest, model, weights, rank)
-        self.method, self.steps, self.tries, self.kept, self.forgotten = method, steps, tries, kept, forgotten
-        self.training, self.lr = training, lr
+        self.method = method
+        self.steps = steps
+        self.tries = tries
+        self.kept = kept
+        self.forgotten = forgotten
+        self.training = training
+        self.lr = lr
 
     @property
     def control(self) -> bool:

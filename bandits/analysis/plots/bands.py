@@ -98,7 +98,8 @@ def at_round(values: FloatArray, kind: str) -> tuple[Any, Any, Any]:
 
 def draw_level(panel: Any, values: FloatArray, kind: str, i: int, label: str) -> float:
     """A horizontal line with its band, for the i-th agent where it has no position on the axis; its height."""
-    (middle, low, high), style = map(float, at_round(values, kind)), line_style(i)
+    middle, low, high = map(float, at_round(values, kind))
+    style = line_style(i)
     panel.axhline(middle, label=plain_text(label), linewidth=current().line, **style)
     if not np.isnan(low):
         panel.axhspan(low, high, color=style["color"], alpha=0.15, linewidth=0)
@@ -121,7 +122,8 @@ def draw_bands(panel: Any, bands: Mapping[str, Band], labels: Sequence[str]) -> 
 
 def _draw_band(panel: Any, band: Band, i: int, label: str) -> None:
     """Line and band of the i-th agent, with no more points than can be seen; at a single round a point with its bar."""
-    style, shown = line_style(i), thinned(band.t.size)
+    style = line_style(i)
+    shown = thinned(band.t.size)
     if band.t.size == 1:
         ends = np.abs(np.array([band.low, band.high]) - band.middle)
         look = {"color": style["color"], "linestyle": "none", "capsize": 3, "elinewidth": 1.0} | marker(i)
@@ -143,5 +145,6 @@ def thinned(n: int, most: int = MOST_POINTS) -> IntArray:
     if n <= most:
         return np.arange(n)
     half = most // 2
-    evenly, ever_wider = np.linspace(0, n - 1, half), np.geomspace(1, n, half) - 1
+    evenly = np.linspace(0, n - 1, half)
+    ever_wider = np.geomspace(1, n, half) - 1
     return np.unique(np.concatenate([evenly, ever_wider]).round().astype(np.int64))

@@ -127,7 +127,8 @@ def kinds_for(opened: Log) -> list[str]:
         _OF_POPULATIONS, any(facts.n_learners is not None for facts in opened.cells)
     )
     assigned = [facts for facts in opened.cells if facts.assignment]  # elsewhere these two are on request
-    special["bits"], special["learners"] = bool(assigned), any(facts.learners > 1 for facts in assigned)
+    special["bits"] = bool(assigned)
+    special["learners"] = any(facts.learners > 1 for facts in assigned)
     special["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
     groups = by_environment(opened.cells).values()
     special["difference"] = any(len(g) > 1 for g in groups) and all(len({f.noise for f in g}) == 1 for g in groups)

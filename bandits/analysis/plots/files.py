@@ -104,7 +104,8 @@ def save_kinds(
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
-    drawn, left_out = [], []
+    drawn = []
+    left_out = []
     for name in names:
         others = [
             choice
@@ -127,7 +128,8 @@ def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figur
     Raises:
         UsageError: The function that draws them failed.
     """
-    opened, paths = load_regret(place), []
+    opened = load_regret(place)
+    paths = []
     try:
         for name, figure in figures(opened):
             picture = io.BytesIO()
@@ -197,7 +199,8 @@ def _written(figure: Figure, file: Path, dpi: int) -> Path:
 
 def _write(figure: Figure, file: Path, dpi: int) -> None:
     """Write a figure without anything that changes from one time to the next, its caption inside."""
-    suffix, caption = file.suffix.lower(), str(figure.get_label())
+    suffix = file.suffix.lower()
+    caption = str(figure.get_label())
     if suffix == ".svg":
         file.write_text(as_svg(figure, dpi), encoding="utf-8")
     elif suffix == ".pdf":

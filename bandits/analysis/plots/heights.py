@@ -36,7 +36,8 @@ def limit_height(
         wide: Share of the panel's width that notes may take.
         upper: Where upper bounds end, by name. They are in view unless they double the height.
     """
-    top, upper = height_of(curves, theory, least)[0], upper or {}
+    top = height_of(curves, theory, least)[0]
+    upper = upper or {}
     least = max([least, *(1.08 * end for end in upper.values() if end <= 2.0 * top)])
     top, leaving = height_of(curves, theory, least)
     leaving += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]

@@ -46,7 +46,8 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     world = cell.build_environment(streams)
     player = cell.build_agent(world, Streams(seed, 2))
     policy: Any = player.agent if isinstance(player, DelayedAgent) else player
-    index, n_arms = method(policy, "index"), world.problem.n_arms
+    index = method(policy, "index")
+    n_arms = world.problem.n_arms
     if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
@@ -57,11 +58,13 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
         context = world.observe(t)
         index(t, out)
         known = policy.pulls[:, 0] > 0
-        means[t - 1, known], indices[t - 1, known] = policy.mean[known, 0], out[known, 0]
+        means[t - 1, known] = policy.mean[known, 0]
+        indices[t - 1, known] = out[known, 0]
         action = player.act(t, context)
         player.update(t, action, world.step(t, action))
     grid = Grid.of([environment.label], [f"arm {k}" for k in range(n_arms)])
-    panel, rounds = grid.panels[environment.label], np.arange(1, horizon + 1)
+    panel = grid.panels[environment.label]
+    rounds = np.arange(1, horizon + 1)
     true = getattr(world, "means", None)
     for k in range(n_arms):
         style = line_style(k)

@@ -69,7 +69,8 @@ class Grid:
         """
         from .figure import Figure
 
-        many, style = len(environments), current()
+        many = len(environments)
+        style = current()
         names = list(dict.fromkeys(names))
         if style.axes is not None:
             if len(style.axes) != many:
@@ -125,7 +126,8 @@ class Grid:
         the first gets the legend, and there is no title.
         """
         notes = [*notes, f"Not shown: {not_shown(missing)}"] if missing else notes
-        style, width = current(), self.figure.get_figwidth()
+        style = current()
+        width = self.figure.get_figwidth()
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
         entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
         if style.axes is not None:
@@ -174,7 +176,8 @@ def _legend_columns(names: Sequence[str], width: float) -> int:
 
 def _letters_of(names: Sequence[str], columns: int) -> int:
     """Width of a legend that fills one column after the other, the first ones fuller, in letters."""
-    lengths, rest = [len(name) + 9 for name in names], len(names) % columns
+    lengths = [len(name) + 9 for name in names]
+    rest = len(names) % columns
     sizes = [len(names) // columns + (k < rest) for k in range(columns)]
     return sum(max(lengths[sum(sizes[:k]) : sum(sizes[: k + 1])]) for k in range(columns))
 

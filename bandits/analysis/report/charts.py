@@ -53,7 +53,9 @@ def chart_data(opened: Log) -> dict[str, Any]:
 
 
 def _environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
-    checkpoints, bound, column = cells[0].checkpoints, cells[0].bound, opened.column()
+    checkpoints = cells[0].checkpoints
+    bound = cells[0].bound
+    column = opened.column()
     shown = thinned(checkpoints.size, MOST_POINTS)
     t = checkpoints[shown]
     curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}

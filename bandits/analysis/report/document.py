@@ -125,7 +125,9 @@ def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
 
 def images(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
     """Figures as images, in which nothing runs and no style leaks, and notes below them."""
-    parts, lines, spent = [], list(lacking), 0
+    parts = []
+    lines = list(lacking)
+    spent = 0
     for kind, svg in figures.items():
         source = base64.b64encode(svg.encode()).decode()
         spent += len(source)

@@ -47,10 +47,12 @@ def build_page(
         figures: SVG by kind of figure.
         lacking: Why other kinds are missing.
     """
-    runs, paths = [folder.facts() for folder in opened.folders], [folder.place for folder in opened.folders]
+    runs = [folder.facts() for folder in opened.folders]
+    paths = [folder.place for folder in opened.folders]
     finished = summary["replications"].tolist() == [facts.replications for facts in opened.cells]
     facts = runs[0] if len(runs) == 1 else facts_together(runs, finished=finished)
-    data, summary = chart_data(drawn), _with_growth_and_chance(opened, summary)
+    data = chart_data(drawn)
+    summary = _with_growth_and_chance(opened, summary)
     stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
     results = [*(_answers(opened) if stopped.any() else []), *_environments(opened, data, summary, stopped)]
     pictures = images(figures, lacking)
@@ -106,7 +108,8 @@ def _answers(opened: Log) -> list[Html]:
 
 
 def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]) -> list[Html]:
-    column, pairs = opened.column(), grouped(_pairs(opened), lambda pair: pair.environment)
+    column = opened.column()
+    pairs = grouped(_pairs(opened), lambda pair: pair.environment)
     parts = []
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]

@@ -45,7 +45,8 @@ def _first(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
 def _text(text: Text) -> Html:
     """One text: each word in the shade of its number, which a mouse that rests on it shows."""
     numbers = [came for _, came in text]
-    first, last = min(numbers, default=0.0), max(numbers, default=0.0)
+    first = min(numbers, default=0.0)
+    last = max(numbers, default=0.0)
     words = (
         html(
             "<span class=w{shade} title='{came}'>{word}</span>",

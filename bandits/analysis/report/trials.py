@@ -120,7 +120,8 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
 
 def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
     """A fold for each metric, the most telling first, with a table for each task; and one for what it cost."""
-    summary, (labels, shared) = opened.summary(), opened.short_labels()
+    summary = opened.summary()
+    labels, shared = opened.short_labels()
     names = {
         variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
         for variant in opened.variants()
@@ -191,7 +192,8 @@ def _comparisons(opened: NeuralLog) -> list[Comparison]:
 def _pairs(comparisons: Sequence[Comparison]) -> Html:
     if not comparisons:
         return Html()
-    separated, alpha = sum(pair.separated for pair in comparisons), comparisons[0].alpha
+    separated = sum(pair.separated for pair in comparisons)
+    alpha = comparisons[0].alpha
     title = f"{separated} of {len(comparisons)} pairs separated at alpha = {alpha:g}"
     return fold(title, as_list([pair.line for pair in comparisons]))
 

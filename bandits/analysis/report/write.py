@@ -67,7 +67,8 @@ def _check_rounds(opened: Log) -> None:
 
 def _figures(opened: Log) -> tuple[dict[str, str], list[str]]:
     """SVG of each other kind of figure that the run holds, and why the rest is missing."""
-    drawn, lacking = {}, []
+    drawn = {}
+    lacking = []
     for kind in kinds_for(opened):
         if kind in INTERACTIVE:
             continue

@@ -33,7 +33,8 @@ def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> D
     A summarised log has the spread of a metric only if that is a multiple of its source; else the spread is NaN.
     """
     spread = next((end for end in ("_sd", "_quantile") if facts.block > 1 and column.endswith(end)), "")
-    metric, t = column.removesuffix(spread), facts.checkpoints
+    metric = column.removesuffix(spread)
+    t = facts.checkpoints
     if metric == "optimal" and (n_learners := facts.n_learners) is not None:
         return Derivation(column, lambda count: count / n_learners)
     if metric not in DERIVED or stored(column):

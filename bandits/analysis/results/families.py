@@ -103,7 +103,8 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     """
     import pandas as pd
 
-    sweep, column = families(log.cells, against), log.column(column)
+    sweep = families(log.cells, against)
+    column = log.column(column)
     own = {}  # of agents that were not swept, and have one value
     if against.startswith("agent."):
         own = {point.facts.cell: point.facts.agent_parameters.get(sweep.parameter) for point in sweep.points}
@@ -142,7 +143,8 @@ def _joined(points: Sequence[Point]) -> list[Point]:
     groups = grouped(points, lambda point: (point.panel, point.facts.agent_name))
     called = {}
     for (panel, agent), members in groups.items():
-        curves, values = [point.curve for point in members], {json.dumps(point.value) for point in members}
+        curves = [point.curve for point in members]
+        values = {json.dumps(point.value) for point in members}
         if len(set(curves)) == len(values) == len(members) > 1:
             called[panel, agent] = _called(curves, agent)
     return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in points]

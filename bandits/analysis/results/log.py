@@ -131,7 +131,8 @@ class Log(Records):
         Raises:
             BadParameter: Nothing has such a name, or two labels would be the same.
         """
-        whole, shown = relabelled(self._whole, labels), {facts.cell for facts in self.cells}
+        whole = relabelled(self._whole, labels)
+        shown = {facts.cell for facts in self.cells}
         return Log([facts for facts in whole if facts.cell in shown], self._reader, whole)
 
     def _without_bounds(self) -> Log:
@@ -241,7 +242,8 @@ def load(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False
 
 
 def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
-    folders, cells = [RunFolder.open(path) for path in _paths(place)], []
+    folders = [RunFolder.open(path) for path in _paths(place)]
+    cells = []
     runs = {folder.place: folder.facts() for folder in folders}
     neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]
     if all(neural):

@@ -51,7 +51,8 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
     if n < 2:
         return values  # from which nobody takes an interval
     mean, by_half = values.mean(axis=0), halves.mean(axis=0)
-    clicks, in_common = halves.var(axis=1, ddof=1).mean(axis=0), by_half.var(axis=0, ddof=1)
+    clicks = halves.var(axis=1, ddof=1).mean(axis=0)
+    in_common = by_half.var(axis=0, ddof=1)
     in_common = np.maximum(n * in_common - clicks, 0.0) / (n - 1)
     learning = np.maximum(values.var(axis=0, ddof=1) - (clicks - in_common), 0.0)
     luck = _in_groups(values - mean, m)

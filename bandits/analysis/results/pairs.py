@@ -75,7 +75,8 @@ def comparisons(
     Where an environment has more than ``most`` pairs, only those of its best agent are returned. They are corrected for
     all.
     """
-    pairs, finished = [], 0
+    pairs = []
+    finished = 0
     column = log.column(column)
     for environment, cells in by_environment(log.cells).items():
         t = _common_round(cells, at)
@@ -124,7 +125,8 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
         sure = values
         if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
             sure = np.column_stack([log.evidence(facts, column, t)[1] for facts in cells])
-        shares, chances = share_best(sign * values), chance_of_least_mean(sign * sure)
+        shares = share_best(sign * values)
+        chances = chance_of_least_mean(sign * sure)
         if any(facts.block > 1 for facts in cells):
             shares = np.full_like(shares, NAN)  # single replications were not kept
         if np.isfinite(chances).all():
@@ -184,7 +186,9 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         if not {first.cell, second.cell} <= shown:
             continue
         turned = verdict.difference < 0
-        gain, low, high = verdict.difference, verdict.low, verdict.high
+        gain = verdict.difference
+        low = verdict.low
+        high = verdict.high
         row = {
             "environment": first.environment,
             "agent": (second if turned else first).agent,

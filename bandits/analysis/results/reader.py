@@ -130,19 +130,23 @@ class Reader:
         if shared := np.array_equal(replications, self._latest):  # as a rule, all cells have the same
             replications = self._latest
         if (size := replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size) <= self._room:
-            self._cache[key], self._latest, self._room = (replications, values), replications, self._room - size
+            self._cache[key] = (replications, values)
+            self._latest = replications
+            self._room = self._room - size
         return replications, values
 
     def _values(self, facts: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
         """Values at the checkpoints with the positions j, in the order of replications."""
-        replications, values = [np.zeros(0, dtype=np.int64)], [np.zeros((0, facts.checkpoints.size))[:, j]]
+        replications = [np.zeros(0, dtype=np.int64)]
+        values = [np.zeros((0, facts.checkpoints.size))[:, j]]
         for numbers, array in self.arrays(facts, column):
             replications.append(numbers)
             values.append(np.array(_single(array, column)[:, j]))  # a view would keep all checkpoints in memory
         return _in_order(np.concatenate(replications), np.concatenate(values))
 
     def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
-        numbers, outlines = [np.zeros(0, dtype=np.int64)], []
+        numbers = [np.zeros(0, dtype=np.int64)]
+        outlines = []
         source, compute = (derived := self._derivation(facts, column)) or (column, np.asarray)
         for replications, piece in self._pieces(facts, [source], outlines=not derived):
             if not isinstance(piece, Outline):
@@ -230,7 +234,9 @@ class Reader:
 
 def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
     """Which of some increasing replications, (r,), lie in none of the spans: bool, (r,)."""
-    outside, first, last = np.ones(replications.size, dtype=bool), int(replications[0]), int(replications[-1])
+    outside = np.ones(replications.size, dtype=bool)
+    first = int(replications[0])
+    last = int(replications[-1])
     for span in spans:
         if span.start <= last and first < span.stop:
             outside &= (replications < span.start) | (replications >= span.stop)

@@ -206,7 +206,8 @@ class Records:
             sd = values.std(axis=0, ddof=1) if len(values) > 1 else np.full(facts.checkpoints.size, np.nan)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
         outline = self._outline(facts, column)
-        n, sd = len(outline.last), outline.sd[:-1]
+        n = len(outline.last)
+        sd = outline.sd[:-1]
         half = half_width(sd, n)
         if facts.block > 1 and n:
             inside = self._outline(facts, f"{column}_sd")
@@ -220,7 +221,8 @@ class Records:
             late = last_decades(facts.checkpoints, decades)
             return mean_interval(log_slopes(facts.checkpoints[late], self.evidence(facts, "regret")[1][:, late]), level)
         outline = self._outline(facts, "regret")
-        n, mean = len(outline.last), outline.mean[-1]
+        n = len(outline.last)
+        mean = outline.mean[-1]
         half = half_width(outline.sd[-1], n, level)
         return Interval(mean, mean - half, mean + half, level, "t", n)
 
@@ -311,8 +313,11 @@ def band_of(t: IntArray, values: FloatArray, kind: BandKind = "t", level: float 
     if kind == "quantiles":
         low, middle, high = quantiles(values, ((1 - level) / 2, 0.5, (1 + level) / 2))
     elif kind == "median":
-        (middle,), (low, high) = quantiles(values, (0.5,)), quantile_interval(values, 0.5, level)
+        (middle,) = quantiles(values, (0.5,))
+        low, high = quantile_interval(values, 0.5, level)
     else:
         interval = mean_interval(values, level, kind)
-        middle, low, high = interval.mean, interval.low, interval.high
+        middle = interval.mean
+        low = interval.low
+        high = interval.high
     return Band(t, middle, low, high, kind, level, len(values))

@@ -82,7 +82,8 @@ def summary_rows(
     log: Records, at: int | None = None, level: float = 0.95, method: Method = "t", *, column: str | None
 ) -> list[dict[str, Any]]:
     """The rows of `summary`, without pandas."""
-    rows, failures = [], log.failures
+    rows = []
+    failures = log.failures
     metrics = [] if column else list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
     column = column or log.total
     normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)

@@ -51,7 +51,8 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
 
 def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:
     """`tables_and_notes`, with each environment by the metric that it names."""
-    tables, notes = [], []
+    tables = []
+    notes = []
     for part in log.by_metric():
         rows = summary_rows(part, at, column=part.column())
         rows = rows if speed else [row | {"run_steps_per_s": float("nan")} for row in rows]
@@ -69,7 +70,8 @@ def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
 
 def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
     rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
-    best, n = rows[0], max(row["replications"] for row in rows)
+    best = rows[0]
+    n = max(row["replications"] for row in rows)
     names = [
         row["agent"] + f" ({row['replications']} of {count(n, 'replication')})" * (row["replications"] < n)
         for row in rows

@@ -53,7 +53,8 @@ class NeuralLog(TrialRecords):
         Titles stay; and so do all labels where there is one trial only, or short ones would not be unique.
         """
         named = grouped(self.trials, lambda facts: facts.trial_name)
-        short, shared = {}, []
+        short = {}
+        shared = []
         for name, alike in named.items():
             first = alike[0].parameters
             same = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in alike)}

@@ -269,7 +269,9 @@ def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
     gains = {}
     for pair in pairs:
         agent = pair.other if pair.agent == reference else pair.agent
-        mean, low, high = (pair.gain, pair.low, pair.high)
+        mean = pair.gain
+        low = pair.low
+        high = pair.high
         if pair.agent == reference:
             mean, low, high = -mean, -high, -low
         gains[agent] = Gain(mean, low, high, pair.p_holm, pair.separated)
@@ -300,7 +302,8 @@ def _alike(a: Sample, b: Sample) -> bool:
 
 def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     """The test that fits the two."""
-    crossed, pairs = a.crossed is not None or b.crossed is not None, a.pairs
+    crossed = a.crossed is not None or b.crossed is not None
+    pairs = a.pairs
     if crossed:
         result, pairs = _crossed_test(a, b, level, sign)
     elif a.noise == b.noise:

@@ -89,7 +89,8 @@ def crossed_mean(
     if n_items < 2 or math.isnan(mean):
         return CrossedMean(mean, math.nan, math.nan, math.nan, math.nan, n_items, n_networks, n)
     off = sums - mean * counts  # (items, networks); sums to 0
-    of_items, of_networks = _variance(off.sum(axis=1) / n), _variance(off.sum(axis=0) / n)
+    of_items = _variance(off.sum(axis=1) / n)
+    of_networks = _variance(off.sum(axis=0) / n)
     sd = float((off.sum(axis=1) / counts.sum(axis=1)).std(ddof=1))
     rounding = (1e-9 * np.abs(values).max()) ** 2 / n
     if np.ptp(values) ** 2 / n <= rounding:  # all equal: as likely as so many signs that agree
@@ -115,7 +116,8 @@ def _table(values: FloatArray, items: IntArray, networks: IntArray) -> tuple[Flo
     """Sum and number of the values of each item (rows) and network (columns)."""
     rows, row = np.unique(items, return_inverse=True)
     columns, column = np.unique(networks, return_inverse=True)
-    shape, at = (len(rows), len(columns)), row * len(columns) + column
+    shape = (len(rows), len(columns))
+    at = row * len(columns) + column
     size = shape[0] * shape[1]
     sums = np.bincount(at, weights=values.astype(np.float64), minlength=size).astype(np.float64)
     counts = np.bincount(at, minlength=size).astype(np.float64)
@@ -131,7 +133,8 @@ def _variance(parts: FloatArray) -> float:
 def _ends(off: FloatArray, counts: FloatArray, level: float, seed: int, resamples: int) -> tuple[float, float]:
     """Quantiles of the bootstrapped mean, less the mean."""
     n_items, n_networks = counts.shape
-    of_items, of_networks = _draws(n_items, resamples, seed), _draws(n_networks, resamples, seed + 1)
+    of_items = _draws(n_items, resamples, seed)
+    of_networks = _draws(n_networks, resamples, seed + 1)
     total = ((of_items @ counts) * of_networks).sum(axis=1)
     shift = ((of_items @ off) * of_networks).sum(axis=1)
     drawn = total > 0  # with cells that are missing a draw may hit none

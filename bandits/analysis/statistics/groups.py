@@ -101,7 +101,8 @@ def interval(group: Group, level: float = 0.95) -> tuple[float, float]:
         half = float(half_width(np.asarray(group.sd), group.n, level))
         return group.mean - half, group.mean + half
     z2 = float(ndtri((1 + level) / 2)) ** 2 / group.n
-    middle, half = group.mean + z2 / 2, math.sqrt(z2 * (group.mean * (1 - group.mean) + z2 / 4))
+    middle = group.mean + z2 / 2
+    half = math.sqrt(z2 * (group.mean * (1 - group.mean) + z2 / 4))
     return max((middle - half) / (1 + z2), 0.0), min((middle + half) / (1 + z2), 1.0)
 
 
@@ -133,7 +134,9 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
             return Difference(gap, gap, gap, p)
         freedom = error**4 / sum(part**2 / (group.n - 1) for part, group in zip(parts, (first, second), strict=True))
         half = -float(stdtrit(freedom, tail)) * error
-        p, low, high = 2 * float(stdtr(freedom, -abs(gap) / error)), gap - half, gap + half
+        p = 2 * float(stdtr(freedom, -abs(gap) / error))
+        low = gap - half
+        high = gap + half
     if groups > 2:
         from scipy.stats import studentized_range  # takes a second to import
 
@@ -167,7 +170,8 @@ def tail_of_each(level: float, groups: int) -> float:
 
 def _score(first: Group, second: Group, gap: float) -> float:
     """Z of the observed difference if the true one is gap, with the most likely rates for it."""
-    n, yes = first.n + second.n, first.n * first.mean + second.n * second.mean
+    n = first.n + second.n
+    yes = first.n * first.mean + second.n * second.mean
     a = ((second.n + 2 * first.n) * gap - n - yes) / (3 * n)
     b = ((first.n * gap - n - 2 * first.n * first.mean) * gap + yes) / (3 * n)
     c = first.n * first.mean * gap * (1 - gap) / n
@@ -243,6 +247,7 @@ def split_p(visitors: Sequence[int], shares: Sequence[float]) -> float:
     """P-value of the chi-squared test for sample ratio mismatch; the planned shares need not sum to 1."""
     from scipy.special import chdtrc
 
-    seen, planned = np.asarray(visitors, dtype=np.float64), np.asarray(shares, dtype=np.float64)
+    seen = np.asarray(visitors, dtype=np.float64)
+    planned = np.asarray(shares, dtype=np.float64)
     expected = planned * seen.sum() / planned.sum()
     return float(chdtrc(len(seen) - 1, ((seen - expected) ** 2 / expected).sum()))

@@ -41,12 +41,14 @@ class Holdout:
                 f"rows must be at least 1, and threshold and noise at least 0, got rows={rows}, threshold={threshold} "
                 f"and noise={noise}"
             )
-        self._threshold, self._noise = threshold / np.sqrt(rows), noise / np.sqrt(rows)
+        self._threshold = threshold / np.sqrt(rows)
+        self._noise = noise / np.sqrt(rows)
         self._draw = np.random.default_rng(seed)
 
     def ask(self, training: ArrayLike, test: ArrayLike) -> FloatArray:
         """What may be known of values on the test set, given the same on the training data: any shape."""
-        known, hidden = np.asarray(training, dtype=np.float64), np.asarray(test, dtype=np.float64)
+        known = np.asarray(training, dtype=np.float64)
+        hidden = np.asarray(test, dtype=np.float64)
         first, second = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
         reply: FloatArray = np.where(np.abs(known - hidden) < self._threshold + first, known, hidden + second)
         return reply

@@ -89,7 +89,8 @@ def mean_interval(
     if n < 2:
         nothing = np.full(values.shape[1:], np.nan)
         return Interval(values.mean(axis=0) if n else nothing, nothing, nothing, level, method, n)
-    mean, sd = values.mean(axis=0), values.std(axis=0, ddof=1)
+    mean = values.mean(axis=0)
+    sd = values.std(axis=0, ddof=1)
     if method == "bootstrap":
         if (most := 1 - 2 / (resamples + 1)) < level - 1e-9:
             raise BadParameter(
@@ -169,7 +170,8 @@ def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) 
     from scipy import stats
 
     check_level(level)
-    n, tail = len(values), (1 - level) / 2
+    n = len(values)
+    tail = (1 - level) / 2
     rank = np.sort(values, axis=0)
     below = int(stats.binom.ppf(tail, n, at)) - 1 if n else -1  # P(fewer than below + 1 values lie below) <= tail
     above = int(stats.binom.isf(tail, n, at)) if n else n

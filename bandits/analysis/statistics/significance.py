@@ -109,7 +109,8 @@ def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArr
     """
     from scipy.special import stdtr, stdtrit  # what scipy.stats.ttest_1samp calls, without its 5 ms a test
 
-    n, mean = len(differences), differences.mean(axis=0)
+    n = len(differences)
+    mean = differences.mean(axis=0)
     sd = differences.std(axis=0, ddof=1, mean=mean[None])
     spread = sd > 1e-9 * np.abs(differences).max(axis=0)
     error = np.where(spread, sd, 1.0) / math.sqrt(n)
@@ -164,6 +165,7 @@ def replications_needed(effect_size: float, alpha: float, power: float) -> float
         return math.inf
     if math.isinf(effect_size):
         return float(max(2, math.ceil(1 - math.log2(alpha))))
-    z_a, z_b = -float(ndtri(alpha / 2)), float(ndtri(power))
+    z_a = -float(ndtri(alpha / 2))
+    z_b = float(ndtri(power))
     needed = math.ceil(((z_a + z_b) / effect_size) ** 2 + z_a**2 / 2)
     return float(max(2, needed)) if needed <= MOST_REPLICATIONS else math.inf

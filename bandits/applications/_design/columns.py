@@ -23,7 +23,9 @@ MOST_VISITS = 20  # of a visitor, on average
 SAME = 0.95  # share of the rows in which two columns agree if they say the same
 YES_NO = {"yes", "no", "y", "n", "true", "false", "t", "f", "1", "0", "1.0", "0.0"}
 # Evidence that a column is the variant: its name can mean nothing else, usually means it, or may mean it
-CERTAIN, LIKELY, POSSIBLE = 4, 2, 1
+CERTAIN = 4
+LIKELY = 2
+POSSIBLE = 1
 _TIMES: WeakKeyDictionary[Table, dict[str, list[Any]]] = WeakKeyDictionary()
 
 
@@ -73,7 +75,8 @@ def _holds_lists(column: Any) -> bool:
 
 def variant_evidence(table: Table, name: str) -> int | None:
     """How much a column's name and entries say that it is the variant; None if it cannot be."""
-    column, usual = table.frame[name], USUAL["variant"].split()
+    column = table.frame[name]
+    usual = USUAL["variant"].split()
     evidence = 0
     if key_of(name) in usual:
         rank = usual.index(key_of(name))
@@ -134,7 +137,9 @@ def _find_summaries(table: Table, columns: dict[str, str], closed: set[str]) -> 
 
 def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict[str, str]:
     """The outcome by its role, where no column is called conversions; nothing if a rate or an amount is judged."""
-    frame, rest, per_visitor = table.frame, unused(table, columns), "visitors" not in columns
+    frame = table.frame
+    rest = unused(table, columns)
+    per_visitor = "visitors" not in columns
     by_key = {key_of(name): name for name in rest}
     goals = [by_key[key] for key in GOALS.split() if key in by_key]
     flags = [name for name in rest if is_yes_no(frame[name]) and name not in goals]
@@ -158,7 +163,8 @@ def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict
     example = next(iter(_amounts(table, rest)), "NAME")
     open_roles = [(role, example) for role in ("conversions", "revenue", "mean")[: 3 - per_visitor]]
     if example != "NAME" and (frame[example] % 1 > 0).any():  # fractions count nobody
-        open_roles, what = open_roles[:0:-1], "is the metric of the test"
+        open_roles = open_roles[:0:-1]
+        what = "is the metric of the test"
     raise _which(table, what, candidates, reading, [reading.naming(**dict([role])) for role in roles or open_roles])
 
 

@@ -59,7 +59,8 @@ class Design:
         }
 
     def __str__(self) -> str:
-        rows, outcome = self.rows, self.rows.columns[self.rows.outcome]
+        rows = self.rows
+        outcome = self.rows.columns[self.rows.outcome]
         direction = f"{'less' if self.goal == 'min' else 'more'} is better"
         if rows.reading.goal is None and not names.has_direction(outcome):
             direction = "more is taken to be better (else add --goal min)"
@@ -147,7 +148,8 @@ def _rows(table: Table, reading: Reading) -> Rows:
     named = dict(reading.columns)
     variant = named.get("variant")
     if variant and "+" in variant and variant not in table.frame.columns:
-        table, named = melted(table, variant.split("+")), named | {"variant": "variant", "revenue": "value"}
+        table = melted(table, variant.split("+"))
+        named = named | {"variant": "variant", "revenue": "value"}
     elif "variant" not in named:
         turned = upright(table)
         if turned is not table and "value" in turned.frame.columns:

@@ -104,7 +104,8 @@ def error_of(pair: Pair) -> float:
 
 def compare(sample: Sample, first: int, second: int) -> Comparison | None:
     """Compare two variants; None if no stratum has both."""
-    both, groups = [first, second], (sample.groups[first], sample.groups[second])
+    both = [first, second]
+    groups = (sample.groups[first], sample.groups[second])
     if sample.unit is None and sample.stratum is None:
         return Comparison(groups, groups if sample.within is None else _guarded(groups, _skew(sample, both)))
     shared = (sample.seen[both] > 0).all(axis=0)
@@ -112,7 +113,8 @@ def compare(sample: Sample, first: int, second: int) -> Comparison | None:
         return None
     weight = sample.seen.sum(axis=0) * shared / sample.seen[:, shared].sum()
     seen = np.maximum(sample.seen[both], 1)
-    mean, n = sample.means[both] @ weight, (seen * shared).sum(axis=1)
+    mean = sample.means[both] @ weight
+    n = (seen * shared).sum(axis=1)
     variance = np.array([group.spread**2 for group in groups]) * (1 / seen @ weight**2)
     if sample.stratum is not None and variance.sum() > 0:  # a variant may be rare just where outcomes vary most
         variance *= max(1.0, _pooled(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
@@ -139,7 +141,9 @@ def _by_units(
     sample: Sample, unit: IntArray, both: list[int], weight: FloatArray, mean: FloatArray, independent: FloatArray
 ) -> Comparison:
     """Compare two variants by the residuals of their units, from a model with an effect of each variant and stratum."""
-    k, s, effect = sample.variant, sample.strata, np.zeros(len(sample.names))
+    k = sample.variant
+    s = sample.strata
+    effect = np.zeros(len(sample.names))
     effect[both] = mean
     base = (sample.seen * (sample.means - effect[:, None]))[both].sum(axis=0)
     base /= np.maximum(sample.seen[both].sum(axis=0), 1)
@@ -171,7 +175,8 @@ def _mcnemar(test: Pair, yes: FloatArray) -> Pair:
     from scipy.special import bdtr, stdtrit
 
     wins = int((yes[0] > yes[1]).sum()), int((yes[1] > yes[0]).sum())
-    tail, (first, second) = float(bdtr(min(wins), sum(wins), 0.5)), test
+    tail = float(bdtr(min(wins), sum(wins), 0.5))
+    first, second = test
     if not 0 < tail < 0.49:
         return test
     error = abs((second.mean - first.mean) / float(stdtrit(first.n - 1, tail)))

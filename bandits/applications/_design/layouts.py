@@ -75,7 +75,8 @@ def with_visitors(table: Table) -> Table:
 
 def _variant_columns(table: Table) -> list[str]:
     """Columns that each hold the outcomes of a variant: by their names, or beside the questions of a benchmark."""
-    frame, first = table.frame, table.frame.columns[0]
+    frame = table.frame
+    first = table.frame.columns[0]
     numbers = [name for name in frame.columns if is_number(frame[name])]
     if all(names.is_variant(name) for name in frame.columns) and len(numbers) == frame.shape[1]:
         return numbers

@@ -23,7 +23,8 @@ MANY_SUCCESSES = 5  # in a row, on average
 
 def find_goal(rows: Rows) -> Goal:
     """Whether less or more is better. More, unless the outcome's name or a placebo suggests less: then ask."""
-    name, reading = rows.columns[rows.outcome], rows.reading
+    name = rows.columns[rows.outcome]
+    reading = rows.reading
     if reading.goal is not None:
         return reading.goal
     column = rows.column(rows.outcome)
@@ -41,15 +42,19 @@ def find_goal(rows: Rows) -> Goal:
 
 def settle_missing(rows: Rows) -> None:
     """Leave out visitors without an outcome, unless empty cells stand for 0: then no cell says 0."""
-    column, name, reading = rows.column(rows.outcome), rows.columns[rows.outcome], rows.reading
-    empty, missing = column.isna(), reading.missing
+    column = rows.column(rows.outcome)
+    name = rows.columns[rows.outcome]
+    reading = rows.reading
+    empty = column.isna()
+    missing = reading.missing
     if not empty.any():
         return
     if missing is None:
         has_zeros = (replace(rows, notes=[]).numbers(rows.outcome, empty_is_0=True)[~empty] == 0).any()
         if not has_zeros and (names.is_gain(name) or is_yes_no(column)):
             return
-        zero, drop = replace(reading, missing="zero"), replace(reading, missing="drop")
+        zero = replace(reading, missing="zero")
+        drop = replace(reading, missing="drop")
         missing = "zero" if not has_zeros and empty.mean() > 0.5 else "drop"
         what = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
         rows.doubts.append(Doubt(what, zero, drop) if missing == "zero" else Doubt(what, drop, zero))
@@ -64,7 +69,8 @@ def sample_of(rows: Rows) -> Sample:
 
 
 def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
-    file, role = rows.table.name, rows.outcome
+    file = rows.table.name
+    role = rows.outcome
     if role == "rate":
         raise BadParameter(
             f"{file} has rates, but no numbers of visitors, which a significance test needs. Add a column with them"
@@ -72,7 +78,8 @@ def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Samp
     if len(variant) == len(labels):
         what = "cannot tell which column says how many visitors each variant had"
         raise rows.question(what, rows.reading.naming(visitors="NAME"))
-    name, values = rows.columns[role], rows.numbers(role, empty_is_0=True)
+    name = rows.columns[role]
+    values = rows.numbers(role, empty_is_0=True)
     ask_if_totals(rows, values)
     _ask_if_frequencies(rows, variant, values)
     if (values > 0).all():
@@ -88,7 +95,8 @@ def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Samp
 
 def ask_if_totals(rows: Rows, values: FloatArray) -> None:
     """Ask whether rows are totals, if they count many successes each, and another column may count the trials."""
-    frame, is_count = rows.table.frame, rows.outcome == "conversions" or len(values) <= FEW_ROWS
+    frame = rows.table.frame
+    is_count = rows.outcome == "conversions" or len(values) <= FEW_ROWS
     if "visitors" in rows.reading.columns or "user" in rows.columns or not is_count or values.mean() < MANY_SUCCESSES:
         return
     for name in rows.others() if (values % 1 == 0).all() else ():
@@ -112,7 +120,8 @@ def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> No
 
 
 def _of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
-    file, size = rows.table.name, rows.numbers("visitors")
+    file = rows.table.name
+    size = rows.numbers("visitors")
     visitors = np.bincount(variant, size)
     if (size % 1 != 0).any() or visitors.min() < 1:
         raise BadParameter(
@@ -141,13 +150,15 @@ def _of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample
 def _are_frequencies(rows: Rows, variant: IntArray, yes: FloatArray) -> bool:
     """Whether each variant has, in each part of the test, a row for those who converted and one for the others."""
     cell = np.unique(rows.levels(*keys(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
-    of_yes, of_no = np.bincount(cell, yes), np.bincount(cell, 1 - yes)
+    of_yes = np.bincount(cell, yes)
+    of_no = np.bincount(cell, 1 - yes)
     return bool(max(of_yes.max(), of_no.max()) == 1 and (of_yes == of_no).mean() > 0.5)
 
 
 def _amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
     """The total of each row, and the sum of its visitors' squared distances from their mean; NaN if unknown."""
-    name, values = rows.columns[rows.outcome], rows.numbers(rows.outcome)
+    name = rows.columns[rows.outcome]
+    values = rows.numbers(rows.outcome)
     is_open = rows.outcome == "revenue" and "revenue" not in rows.reading.columns and "squares" not in rows.columns
     if is_open and ("sd" in rows.columns or _look_like_means(values, size)):
         what = f"cannot tell whether '{name}' is the total of a row's visitors, or their mean"
@@ -163,13 +174,15 @@ def _amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
 def _look_like_means(values: FloatArray, size: FloatArray) -> bool:
     """Whether rows differ much in their visitors, and the amounts do not follow."""
     known = (values > 0) & (size > 0)
-    amounts, visitors = np.log(values[known]), np.log(size[known])
+    amounts = np.log(values[known])
+    visitors = np.log(size[known])
     return bool(known.any() and np.ptp(visitors) > np.log(1.5) and amounts.std() < (amounts - visitors).std() / 2)
 
 
 def _shares(rows: Rows) -> FloatArray:
     """Conversion rates as shares, from 0.05 or 5 % or, below "rate (%)", 5."""
-    name, share = rows.columns["rate"], rows.numbers("rate")
+    name = rows.columns["rate"]
+    share = rows.numbers("rate")
     if name in rows.table.written:  # its cells had a sign of percent, and are shares already
         return share
     if share.max() > 1 or "%" in name:

@@ -85,8 +85,10 @@ class Rows:
 
     def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
         """A column as numbers."""
-        name, whole = self.columns[role], role in ("visitors", "conversions")
-        column, table = self.column(role), self.table
+        name = self.columns[role]
+        whole = role in ("visitors", "conversions")
+        column = self.column(role)
+        table = self.table
         if not is_number(column) and is_yes_no(column) and (yes := affirmed(column.dropna().unique())) is not None:
             table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
         values = table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
@@ -138,6 +140,7 @@ def combined(levels: list[IntArray]) -> IntArray | None:
 
 def crossed(levels: IntArray, variant: IntArray, weights: FloatArray | None = None) -> FloatArray:
     """Rows, or the sum of their weights, for each variant and level: (K, L)."""
-    n_variants, n_levels = int(variant.max()) + 1, int(levels.max()) + 1
+    n_variants = int(variant.max()) + 1
+    n_levels = int(levels.max()) + 1
     sums = np.bincount(variant * n_levels + levels, weights, n_variants * n_levels)
     return sums.reshape(n_variants, n_levels).astype(np.float64)

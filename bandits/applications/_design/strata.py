@@ -189,7 +189,9 @@ def _is_measured(column: Any) -> bool:
 def _follows(sample: Sample, levels: IntArray) -> bool:
     """Whether a column is a step on the way to the outcome, or comes after it: one of its entries decides it."""
     happened = sample.total != 0
-    size, yes, share = np.bincount(levels), np.bincount(levels, happened), happened.mean()
+    size = np.bincount(levels)
+    yes = np.bincount(levels, happened)
+    share = happened.mean()
     chance = np.where(yes == 0, (1 - share) ** size, np.where(yes == size, share**size, 1.0))
     return bool(chance.min() < BY_CHANCE**2)
 
@@ -224,7 +226,8 @@ def _split_changes(sample: Sample, finer: IntArray, assigned: FloatArray) -> boo
 
 def _shift(sample: Sample, finer: IntArray) -> float:
     """Standard errors by which finer strata move a difference between variants, at most."""
-    within, shifts = replace(sample, stratum=finer), [0.0]
+    within = replace(sample, stratum=finer)
+    shifts = [0.0]
     for k in range(1, len(sample.names)):
         old, new = compare(sample, 0, k), compare(within, 0, k)
         if old is not None and new is None:

@@ -86,10 +86,8 @@ def count_once(rows: Rows) -> None:
     for name in keys(rows):
         variant = rows.levels(rows.columns["variant"])
         if (total := _total_level(rows, name, variant)) is not None:
-            visitors, label = (
-                rows.numbers("visitors"),
-                rows.table.frame[name][total].astype(object).fillna("empty").iloc[0],
-            )
+            visitors = rows.numbers("visitors")
+            label = rows.table.frame[name][total].astype(object).fillna("empty").iloc[0]
             if visitors[total].sum() == visitors[~total].sum():
                 rows.keep(~total, f"where '{name}' is {label}, the total of the others")
             else:
@@ -145,14 +143,16 @@ def _total_level(rows: Rows, name: str, within: IntArray) -> NDArray[np.bool_] |
 
 def _take_differences(rows: Rows) -> None:
     """Turn running totals into those of each period. They cannot be told from growing traffic, so the user is asked."""
-    reading, frame = rows.reading, rows.table.frame
+    reading = rows.reading
+    frame = rows.table.frame
     if reading.cumulative is False:
         return
     roles = [*_sums(rows), *({"squares"} & rows.columns.keys())]
     values = np.stack([rows.numbers(role, empty_is_0=True) for role in roles], axis=1)
     series = rows.levels(rows.columns["variant"], *(name for name in keys(rows) if not _counts_time(rows, name)))
     order = _in_time(rows, series, values[:, 0])
-    same, steps = series[order][1:] == series[order][:-1], np.diff(values[order], axis=0)
+    same = series[order][1:] == series[order][:-1]
+    steps = np.diff(values[order], axis=0)
     if not same.any() or (steps[same] < 0).any():
         if reading.cumulative:
             raise BadParameter(f"{rows.table.name}: its totals do not rise from row to row: remove --cumulative")

@@ -63,7 +63,8 @@ def join_visits(rows: Rows, goal: Goal) -> None:
     """
     if "user" not in rows.columns or rows.are_totals or not rows.column("user").dropna().duplicated().any():
         return
-    user, outcome = rows.columns["user"], rows.columns[rows.outcome]
+    user = rows.columns["user"]
+    outcome = rows.columns[rows.outcome]
     ids = _ids(rows.column("user"))
     saw = crossed(ids, replace(rows, notes=[]).variants()[1]) > 0
     mixed = saw.sum(axis=0) > 1
@@ -83,7 +84,8 @@ def join_visits(rows: Rows, goal: Goal) -> None:
             rows.doubts.append(Doubt(what, rows.reading.naming(user=user), rows.reading.naming(unit=user)))
         rows.notes.append(what)
     rows.keep(~mixed[ids], "of visitors who saw several variants")
-    frame, ids = rows.table.frame, ids[~mixed[ids]]
+    frame = rows.table.frame
+    ids = ids[~mixed[ids]]
     joined = frame.iloc[np.sort(np.unique(ids, return_index=True)[1])]
     if len(joined) < len(frame):
         for role in {rows.outcome, "revenue"} & rows.columns.keys():
@@ -114,12 +116,14 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
         return Unit(rows.columns["unit"], number, bool((counts > 0).sum(axis=0).max() == 1), incomplete)
     if "unit" in named or ("user" in named and "user" not in rows.columns):
         return None
-    nested, pairing = [], []
+    nested = []
+    pairing = []
     for name in rows.others():
         is_result = is_number(frame[name]) and names.is_outcome(name) and not names.IDENTIFIER.search(phrase(name))
         if is_result or not frame[name].dropna().duplicated().any():
             continue
-        number, filled = _ids(frame[name]), frame[name].notna().to_numpy()
+        number = _ids(frame[name])
+        filled = frame[name].notna().to_numpy()
         cells = crossed(number, sample.variant)
         counts = cells[:, : number[filled].max() + 1]  # empty cells are no evidence of a design
         if name != period and (rows.is_label(name) or counts.shape[1] > MOST_SEGMENTS) and _is_nested(counts):
@@ -140,10 +144,12 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
 def _was_randomised(rows: Rows, sample: Sample, unit: Unit, entries: int) -> bool:
     """Whether a column whose entries stay in one variant is the unit. If it may be a property, that is a `Doubt`."""
     name = str(unit.column)
-    column, is_called_id = rows.table.frame[name], bool(names.IDENTIFIER.search(phrase(name)))
+    column = rows.table.frame[name]
+    is_called_id = bool(names.IDENTIFIER.search(phrase(name)))
     each = "each" if (crossed(unit.number, sample.variant) > 0).sum(axis=0).max() == 1 else "nearly every"
     what = f"{each} entry of '{name}' has one variant, so these may be what was randomised"
-    by_row, by_unit = rows.reading.naming(unit="none"), rows.reading.naming(unit=name)
+    by_row = rows.reading.naming(unit="none")
+    by_unit = rows.reading.naming(unit=name)
     if entries < MANY_UNITS or (is_number(column) and not is_called_id and _lie_apart(column, sample.variant)):
         rows.doubts.append(Doubt(what, by_row, by_unit))
         rows.notes.append(what)
@@ -165,7 +171,8 @@ def _is_nested(counts: FloatArray) -> bool:
     """Whether most repeated entries of a column stay in one variant, beyond chance; ``counts`` are rows, (K, L)."""
     from scipy.special import bdtrc
 
-    rows, alone = counts.sum(axis=0), (counts > 0).sum(axis=0) == 1
+    rows = counts.sum(axis=0)
+    alone = (counts > 0).sum(axis=0) == 1
     repeated = rows > 1
     if (counts[:, alone] > 0).sum(axis=1).min() < 2 or rows[repeated & alone].sum() < rows[repeated].sum() / 2:
         return False
@@ -193,7 +200,8 @@ def _dispersion_p(sample: Sample, unit: IntArray) -> float:
     """P-value that differences between variants vary from unit to unit only as much as visitors explain."""
     from scipy.special import chdtrc
 
-    clustered, first = replace(sample, unit=unit), int(sample.seen.sum(axis=1).argmax())
+    clustered = replace(sample, unit=unit)
+    first = int(sample.seen.sum(axis=1).argmax())
     found = [compare(clustered, first, k) for k in range(len(sample.names)) if k != first]
     tests = [(min(group.n for group in one.test) - 1, one.dispersion) for one in found if one is not None]
     p = [float(chdtrc(freedom, freedom * dispersion)) for freedom, dispersion in tests if freedom > 0]

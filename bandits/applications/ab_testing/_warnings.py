@@ -39,7 +39,9 @@ def _outlier(sample: Sample, outcome: str) -> list[str]:
 
 def _reversal(design: Design) -> list[str]:
     """The warning that the leader of a table of totals is clearly behind in a segment, which may be another test."""
-    rows, sample, sign = design.rows, design.sample, -1 if design.goal == "min" else 1
+    rows = design.rows
+    sample = design.sample
+    sign = -1 if design.goal == "min" else 1
     if not rows.are_totals or design.unit is not None or design.strata:
         return []
     leader = int(np.argmax([sign * group.mean for group in sample.groups]))

@@ -119,7 +119,8 @@ def judge(
     outcomes: Outcomes, *, split: str | Sequence[float] | None = None, days: int | None = None, alpha: float = 0.05
 ) -> Verdict:
     """Test the variants for significant differences; for the arguments see `abtest`."""
-    groups, n_variants = outcomes.groups, len(outcomes.groups)
+    groups = outcomes.groups
+    n_variants = len(outcomes.groups)
     check_alpha(alpha)
     visitors = [group.n for group in groups]
     assigned = list(outcomes.assigned or visitors)
@@ -132,7 +133,8 @@ def judge(
         )
     if days is not None and days < 1:
         raise BadParameter(f"days must be at least 1, got {days}")
-    days, level = days or outcomes.days, 1 - alpha
+    days = days or outcomes.days
+    level = 1 - alpha
     sign = -1 if outcomes.goal == "min" else 1
     first, second, *_ = ranked = sorted(range(n_variants), key=lambda k: -sign * groups[k].mean)
     pairs = [outcomes.pair(k, first) if sign > 0 else outcomes.pair(first, k) for k in range(n_variants)]
@@ -206,7 +208,8 @@ def _shares(split: str | Sequence[float]) -> Sequence[float]:
 
 def _more_visitors(groups: Sequence[Group], pair: Pair, alpha: float) -> int | None:
     """Visitors of all variants until the leader is told apart from a rival, if it is as far ahead as it looks."""
-    gap, error = pair[1].mean - pair[0].mean, error_of(pair)
+    gap = pair[1].mean - pair[0].mean
+    error = error_of(pair)
     if gap <= 1e-9 * error:
         return None
     times = sample_size_factor(gap, error, tail_of_each(1 - alpha, len(groups)))

@@ -75,7 +75,8 @@ def read_outcomes(table: Table, columns: Mapping[str, str | None]) -> Outcomes:
 def outcomes_of(design: Design) -> Outcomes:
     """Add up the rows of each variant, and compare each pair."""
     rows, sample = design.rows, design.sample
-    n_variants, outcome = len(sample.names), rows.columns[rows.outcome]
+    n_variants = len(sample.names)
+    outcome = rows.columns[rows.outcome]
     found = {pair: compare(sample, *pair) for pair in combinations(range(n_variants), 2)}
     groups = _groups(sample, found)
     assigned = np.bincount(sample.variant, design.assigned).round()
@@ -121,10 +122,12 @@ def _groups(sample: Sample, found: Mapping[tuple[int, int], Comparison | None]) 
 
 def _revenue(design: Design) -> list[str]:
     """What visitors brought on average, where the test is about conversions."""
-    rows, sample = replace(design.rows, notes=[], used=[]), design.sample
+    rows = replace(design.rows, notes=[], used=[])
+    sample = design.sample
     if rows.outcome != "conversions" or sample.within is not None or "revenue" not in rows.columns:
         return []
-    name, visitors = rows.columns["revenue"], np.bincount(sample.variant, sample.size)
+    name = rows.columns["revenue"]
+    visitors = np.bincount(sample.variant, sample.size)
     try:
         means = np.bincount(sample.variant, rows.numbers("revenue", empty_is_0=True)) / visitors
     except BadParameter:  # it is not needed

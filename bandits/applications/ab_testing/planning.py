@@ -19,7 +19,8 @@ __all__ = ["forecast_of", "forecast_parts"]
 def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
     """Play every method, on the plan and on variants that do not differ: what ``bandits abtest --json`` prints."""
     equal = plan.without_difference()
-    now, alpha = plan.rates[0], plan.alpha / (len(plan.rates) - 1)
+    now = plan.rates[0]
+    alpha = plan.alpha / (len(plan.rates) - 1)
     other = max(plan.rates) if max(plan.rates) > now else min(plan.rates)
     return {
         "rates": list(plan.rates),
@@ -35,7 +36,9 @@ def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
 
 def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
     """Tables of each method's cost and type I error, and a conclusion."""
-    rates, days, methods = forecast["rates"], count(forecast["days"], "day"), forecast["methods"]
+    rates = forecast["rates"]
+    days = count(forecast["days"], "day")
+    methods = forecast["methods"]
     traffic = f"{forecast['visitors']:,} visitors a day for {days}"
     if methods:
         yield _costs(f"{', '.join(map(rate_text, rates))} convert; {traffic}", methods, days)
@@ -43,7 +46,8 @@ def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
     yield _false_alarms(title, forecast["no_difference"])
     if methods:
         by_name = {row["method"]: row for row in methods}
-        test, bandit = by_name["A/B test"], by_name["Thompson sampling"]
+        test = by_name["A/B test"]
+        bandit = by_name["Thompson sampling"]
         saved = test["lost"] - bandit["lost"]
         yield (
             f"Thompson sampling {'saves' if saved >= 0 else 'loses'} {count(round(abs(saved)), 'conversion')} compared "

@@ -121,7 +121,8 @@ def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntA
     others = (1 - np.eye(len(chance))) @ chance  # 1 - chance, without its rounding: it may be 1e-30
     odds = chance / np.maximum(others, 1e-300)
     share = 0.5 * chance + 0.5 * chance * (odds.sum(axis=0) - odds)
-    lanes, means = np.arange(leader.size), (1 + conversions) / (2 + visitors)
+    lanes = np.arange(leader.size)
+    means = (1 + conversions) / (2 + visitors)
     means[leader, lanes] = 0
     share[means.argmax(axis=0), lanes] += 1 - share.sum(axis=0)  # where no other has any chance, the next best
     return share, leader
@@ -133,10 +134,13 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
     Conversions that are late arrive each night with the same probability, so that they take ``plan.late`` days on
     average. Until then a visitor counts as one who did not convert, as in most dashboards.
     """
-    streams, rates = Streams(seed, replications), np.array(plan.rates)[:, None]
+    streams = Streams(seed, replications)
+    rates = np.array(plan.rates)[:, None]
     shape = (len(rates), replications)
     seen, known, on_its_way = (np.zeros(shape, dtype=np.int64) for _ in range(3))
-    lost, share, history = np.zeros(replications), split(known, seen)[0], []
+    lost = np.zeros(replications)
+    share = split(known, seen)[0]
+    history = []
     for day, factor in enumerate(plan.season(), start=1):
         today = _spread(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
         seen += today
@@ -155,7 +159,8 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
 def _spread(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
     """A multinomial number: visitors of each variant, shape (K, B)."""
     today = np.zeros(share.shape, dtype=np.int64)
-    left, rest = np.full(share.shape[1], visitors), np.ones(share.shape[1])
+    left = np.full(share.shape[1], visitors)
+    rest = np.ones(share.shape[1])
     for k, uniform in enumerate(uniforms):
         today[k] = binomials(uniform[None], left, np.minimum(share[k] / np.maximum(rest, 1e-300), 1.0))[0]
         left, rest = left - today[k], rest - share[k]

@@ -222,7 +222,8 @@ def _patience(verdict: Verdict, rival: Variant) -> list[str]:
     """How much longer the test takes."""
     if verdict.more_visitors is None:
         return []
-    visitors, days = f"{rounded_up(verdict.more_visitors):,} more visitors", verdict.more_days
+    visitors = f"{rounded_up(verdict.more_visitors):,} more visitors"
+    days = verdict.more_days
     if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
         return [
             f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MOST_TIMES} times as "

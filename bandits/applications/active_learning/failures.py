@@ -74,7 +74,8 @@ class FailureResult:
         begin = f"{count(self.errors, 'error')} in {count(self.checked, 'checked answer')}"
         if not self.kinds:
             return f"{begin}. No group of them is larger than by chance."
-        alike, kinds = sum(kind.errors for kind in self.kinds), len(self.kinds)
+        alike = sum(kind.errors for kind in self.kinds)
+        kinds = len(self.kinds)
         share = "All" if alike == self.errors else f"{alike:,}"
         return f"{begin}. {share} of them are of {'one kind' if kinds == 1 else f'{kinds} kinds'}:"
 
@@ -159,11 +160,13 @@ def failures(
 
 def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
     """Groups of errors that are larger than by chance."""
-    wrong, features = guesses.wrong[checked] == 1.0, guesses.features[checked]
+    wrong = guesses.wrong[checked] == 1.0
+    features = guesses.features[checked]
     if wrong.sum() < 2:
         return []
     links = links_between(features, NEIGHBOURS)
-    least, kinds = most_by_chance(links, wrong), []
+    least = most_by_chance(links, wrong)
+    kinds = []
     for group in groups_of(links, wrong):
         if len(group) <= least:
             break

@@ -96,8 +96,10 @@ def estimate(
         level: Two-sided confidence level.
     """
     logged = np.arange(len(action)), action
-    weight, direct = policy[logged] / propensity, (policy * predicted).sum(axis=1)
-    snips, relative = (weight * reward).sum() / weight.sum(), weight / weight.mean()
+    weight = policy[logged] / propensity
+    direct = (policy * predicted).sum(axis=1)
+    snips = (weight * reward).sum() / weight.sum()
+    relative = weight / weight.mean()
     estimators = {
         "ips": Terms(0.0, weight),
         "snips": Terms(snips * (1 - relative), relative),
@@ -141,7 +143,8 @@ def mean_of(terms: Terms, reward: FloatArray, unit: IntArray | None, level: floa
     errors = values - mean
     if unit is not None:  # a unit's rows count as one, with their sum
         share = (unit.max() + 1) / len(unit)
-        errors, possible = share * np.bincount(unit, errors), share * possible
+        errors = share * np.bincount(unit, errors)
+        possible = share * possible
     z = float(stdtrit(len(errors) - 1, (1 + level) / 2))
     low = _quantile(np.append(errors, min(errors.min(), possible.min())), -z)
     high = _quantile(np.append(errors, max(errors.max(), possible.max())), z)
@@ -150,7 +153,8 @@ def mean_of(terms: Terms, reward: FloatArray, unit: IntArray | None, level: floa
 
 def _quantile(points: FloatArray, z: float) -> float:
     """Quantile of a mean of points with uniform Dirichlet weights, at the normal score z (Wilson-Hilferty)."""
-    n, centre = len(points), float(points.mean())
+    n = len(points)
+    centre = float(points.mean())
     sd = math.sqrt(points.var() / (n + 1))
     if sd == 0:
         return centre

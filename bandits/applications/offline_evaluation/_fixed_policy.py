@@ -98,7 +98,8 @@ def evaluate_policy(
 
 def _evaluated(target: Target, log: FixedLog, model: Any, folds: int, level: float, seed: int) -> PolicyValue:
     action, reward, propensity, x = (log.feedback[name] for name in ("action", "reward", "pscore", "context"))
-    (probabilities, never_shown), unit = target.on(log.arms), log.unit
+    probabilities, never_shown = target.on(log.arms)
+    unit = log.unit
     probabilities = log.counted(probabilities)
     if not probabilities[np.arange(len(action)), action].any():
         chosen, shown = (some([*map(repr, arms)], "and") for arms in (target.arms, log.arms))

@@ -60,7 +60,8 @@ def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Desi
     rows = labelled_rows(table, columns | logged, reading)
     refuse_several_tests(rows)
     goal = find_goal(rows)
-    reward, arm = table.numbers(columns["conversions"], "rewards"), rows.levels(columns["variant"])
+    reward = table.numbers(columns["conversions"], "rewards")
+    arm = rows.levels(columns["variant"])
     ask_if_totals(rows, reward)
     pooled = np.minimum(np.argsort(np.argsort(-np.bincount(arm), kind="stable")), MOST_ARMS)[arm]
     within = None if about["clicks"] is not None else np.zeros(len(arm))
@@ -80,8 +81,12 @@ def _propensities(table: Table, about: Mapping[str, Any], arm: IntArray) -> Floa
 
 def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
     """Parameters of the environment that the design changes, with a frame as ``data``; none if it changes nothing."""
-    rows, sample, changes = design.rows, design.sample, dict[str, Any]()
-    frame, action, reward = rows.table.frame, rows.columns["variant"], rows.columns["conversions"]
+    rows = design.rows
+    sample = design.sample
+    changes: dict[str, Any] = {}
+    frame = rows.table.frame
+    action = rows.columns["variant"]
+    reward = rows.columns["conversions"]
     if design.goal == "min":
         name = changes["reward"] = f"{'not' if sample.within is None else 'minus'} {reward}"
         frame = frame.drop(columns=reward).assign(**{name: (sample.within is None) - sample.total})
@@ -109,12 +114,15 @@ def design_effect(design: Design, about: Mapping[str, Any]) -> float:
 
     if design.unit is None:
         return 1.0
-    rows, sample, effects = design.rows, design.sample, [1.0]
+    rows = design.rows
+    sample = design.sample
+    effects = [1.0]
     weight = 1 / _propensities(rows.table, about, rows.levels(rows.columns["variant"]))
     by_unit = replace(sample, size=weight, total=weight * sample.total, within=np.zeros(len(weight)))
     by_row = replace(by_unit, unit=np.arange(len(weight)))
     for k in range(1, len(sample.names)):
-        units, independent = compare(by_unit, 0, k), compare(by_row, 0, k)
+        units = compare(by_unit, 0, k)
+        independent = compare(by_row, 0, k)
         if units is None or independent is None or error_of(independent.test) == 0:
             continue
         if math.isnan(error_of(units.test)):

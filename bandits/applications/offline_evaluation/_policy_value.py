@@ -76,7 +76,9 @@ class PolicyValue(Estimates):
 
 def doubts(found: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
     """What limits the estimates."""
-    weight, dm, dr = found.mean_weight, found.values["dm"], found.values["dr"]
+    weight = found.mean_weight
+    dm = found.values["dm"]
+    dr = found.values["dr"]
     if found.unsupported:
         why = f"its weights have the mean {weight.value:.2f}, not 1"
         if never_shown:

@@ -26,7 +26,8 @@ def cross_fitted(
 
     ``model`` is an estimator of scikit-learn, or None for the default. The features x (n, d) end with a 1.
     """
-    binary, n_arms = is_binary(reward), int(action.max()) + 1
+    binary = is_binary(reward)
+    n_arms = int(action.max()) + 1
     fit: Callable[..., FloatArray] = partial(_shrunk, binary) if model is None else partial(_by_arm, model)
     if model is not None:
         _check(model, binary)
@@ -43,9 +44,11 @@ def _shrunk(
     binary: bool, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
 ) -> FloatArray:
     """The default model's predictions for the features ``new``."""
-    fit, d = logistic_regression if binary else ridge_regression, x.shape[1]
+    fit = logistic_regression if binary else ridge_regression
+    d = x.shape[1]
     mean, sd = (0.0, 1.0) if binary else (reward.mean(), reward.std() or 1.0)
-    y, ones = (reward - mean) / sd, np.ones(len(reward))
+    y = (reward - mean) / sd
+    ones = np.ones(len(reward))
     shared = fit(x, y, ones, np.zeros(d), np.append(np.full(d - 1, d), 1e-3))
     theta = np.tile(shared, (n_arms, 1))
     for k in np.unique(action):

@@ -38,7 +38,8 @@ class Target:
 
     def on(self, logged: Sequence[str]) -> tuple[FloatArray, list[Any]]:
         """Its probabilities of the log's arms, and the other arms that it chooses."""
-        table, others = np.zeros((len(self.probabilities), len(logged))), []
+        table = np.zeros((len(self.probabilities), len(logged)))
+        others = []
         for arm, column in zip(self.arms, self.probabilities.T, strict=True):
             if (k := _find(arm, logged)) is not None:
                 table[:, k] += column
@@ -134,7 +135,8 @@ def _of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Seq
 
 
 def _of_served(policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None) -> Target:
-    problem, n = policy.problem, len(log.rows)
+    problem = policy.problem
+    n = len(log.rows)
     if problem.n_places is not None or problem.budgets is not None:
         raise BadParameter("a Policy with slates or budgets cannot be evaluated: use one that chooses single arms")
     names = _numbered(problem.n_arms, log, arms, problem.arm_names)

@@ -56,7 +56,8 @@ class ArmComparison:
 def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
     """Compare the arms of a log, of which `Logged.about` or `LoggedPages.about` says this."""
     arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
-    groups, n_best = [_group(arm) for arm in arms], len(about["by_place"]) if "by_place" in about else 1
+    groups = [_group(arm) for arm in arms]
+    n_best = len(about["by_place"]) if "by_place" in about else 1
     rows = []
     for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
         low, high = interval(Group(arm["counts_as"], arm["mean"], arm["sd"]), LEVEL)
@@ -72,8 +73,10 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
             }
         )
     worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
-    decided, page = len(worse) == len(rows) - n_best, _together(rows[:n_best]) if "by_place" in about else None
-    unit, shown = Unit(about["clicks"] is not None), 1000 * about["mean"]
+    decided = len(worse) == len(rows) - n_best
+    page = _together(rows[:n_best]) if "by_place" in about else None
+    unit = Unit(about["clicks"] is not None)
+    shown = 1000 * about["mean"]
     if page is not None:
         words = f"{_best_page(page, rows[n_best:], worse, unit, shown, n_best)} {_best_place(about, unit)}"
     elif decided:
@@ -111,7 +114,8 @@ def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
 
 def _open(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
     """The conclusion where some arms may be as good as the best."""
-    best, others = rows[0], [row["arm"] for row in rows[1:] if row not in worse]
+    best = rows[0]
+    others = [row["arm"] for row in rows[1:] if row not in worse]
     looks = f"{best['arm']} looks best, with {unit.text(best['per_1000'])} {unit.name}"
     if best["per_1000"] == rows[-1]["per_1000"]:
         return f"All arms did equally well: {unit.text(best['per_1000'])} {unit.name}."

@@ -29,7 +29,8 @@ def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
     summary = log.summary(column="reward").set_index(["environment", "agent"])
     rows = []
     for facts in log.select(None, [REPLAY]).cells:
-        unit, replay = 1000 / facts.horizon, summary.loc[(REPLAY, facts.agent)]
+        unit = 1000 / facts.horizon
+        replay = summary.loc[(REPLAY, facts.agent)]
         row = {
             "policy": facts.agent,
             "per_1000": unit * replay["reward"],
@@ -68,8 +69,10 @@ def conclusions(
         against: What to beat: a row like theirs.
         unit: What the figures are measured in.
     """
-    best, others = policies[0], policies[1:]
-    name, gain = best["policy"], best["per_1000"] - against["per_1000"]
+    best = policies[0]
+    others = policies[1:]
+    name = best["policy"]
+    gain = best["per_1000"] - against["per_1000"]
     error = math.hypot((best["high"] - best["per_1000"]) / 1.96, (against["high"] - against["low"]) / 3.92)
     tail = 0.025 / len(policies)  # the best of several looks better than it is
     if wins := gain > -ndtri(tail) * error:

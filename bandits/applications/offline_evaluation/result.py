@@ -77,7 +77,8 @@ class ClickResult:
     @property
     def _shown(self) -> dict[str, Any]:
         """The row of the policy that wrote the log."""
-        mean, half = 1000 * self.log["mean"], 1960 * self.log["mean_error"]
+        mean = 1000 * self.log["mean"]
+        half = 1960 * self.log["mean_error"]
         return {"policy": "what was shown", "per_1000": mean, "low": mean - half, "high": mean + half}
 
     @property
@@ -114,7 +115,8 @@ class ClickResult:
             return lines + ["The log has too few visitors for each arm to try policies that learn."] * few
         lines += doubts(self.learning, self.unit)
         if "by_place" not in about:
-            named, rest = about["left_out"][:MOST_NAMED], about["left_out"][MOST_NAMED:]
+            named = about["left_out"][:MOST_NAMED]
+            rest = about["left_out"][MOST_NAMED:]
             left_out = f" Left out: {', '.join(named + [f'{len(rest)} more'] * bool(rest))}." if named else ""
             lines.append(f"Known of visitors: {', '.join(about['features']) or 'nothing'}.{left_out}")
         replays_help = any(row["chance"] > 0.4 for row in self.learning)
@@ -147,7 +149,8 @@ class ClickResult:
         }
 
     def _arm_table(self) -> TextTable:
-        rows, rest = self.arms.rows[:MOST_ARMS], self.arms.rows[MOST_ARMS:]
+        rows = self.arms.rows[:MOST_ARMS]
+        rest = self.arms.rows[MOST_ARMS:]
         where = "at one of the places" if "by_place" in self.log else "shown to everybody"
         columns = {where: [row["arm"] for row in rows], "visitors": [f"{row['visitors']:,}" for row in rows]}
         table = TextTable.of(self.title, columns | self._figures(rows))

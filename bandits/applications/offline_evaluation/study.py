@@ -154,7 +154,9 @@ class ClickStudy:
             raise BadParameter("features are not supported for a log of slates: leave out features or position")
         if features is not None and "position" not in parameters:
             parameters["features"] = features
-        self.data, self.replications, self.seed = data if isinstance(data, str) else "the table", replications, seed
+        self.data = data if isinstance(data, str) else "the table"
+        self.replications = replications
+        self.seed = seed
         self.replay, self.about = self._open({"data": data, **parameters})
         reading = reading or Reading()
         if not isinstance(data, str) or is_file(data):
@@ -172,7 +174,8 @@ class ClickStudy:
             column = f"{self.data}: column '{self.about['reward']}'"
             raise BadParameter(f"{column} is {self.about['mean']:g} in every row: no policy can do better than another")
         self._arms = compare_arms(self.about)
-        self._agents, self._visitors = agents, visitors or min(MOST_VISITORS, rounds)
+        self._agents = agents
+        self._visitors = visitors or min(MOST_VISITORS, rounds)
 
     def _open(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
         """The environment that replays a log, and its summary."""
@@ -201,7 +204,8 @@ class ClickStudy:
 
         design, self.replay, self.about = read(reading)
         for doubt in design.rows.doubts:
-            first, second = winner(self.about), winner(read(doubt.other)[2])
+            first = winner(self.about)
+            second = winner(read(doubt.other)[2])
             if first != second:
                 raise design.rows.decisive(doubt, first, second)
 
@@ -235,7 +239,8 @@ class ClickStudy:
 
     def result(self, played: Log | None) -> ClickResult:
         """What the log shows; ``played`` is the log of `experiment`, or None before it is played."""
-        policies, pairs = [], []
+        policies = []
+        pairs = []
         if played is not None:
             policies = rate_policies(played, self.about)
             cells = played.select(None, [REPLAY])

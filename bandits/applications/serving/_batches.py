@@ -57,7 +57,8 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
         check_whole("the number of requests", given, 0)
         if problem.context is not None and problem.context.features is None:
             raise BadParameter("the problem has contexts: pass one for each request, as an array or a data frame")
-        fixed, n = context_of(problem, None), int(given)
+        fixed = context_of(problem, None)
+        n = int(given)
         return Requests(n, None if fixed is None else np.broadcast_to(fixed[..., 0], (n, *fixed.shape[:-1])))
     if problem.context is None:
         instead = "the number of requests" if expected is None else "None"

@@ -24,7 +24,8 @@ class Bulk:
     """
 
     def __init__(self, agent: Any, seed: int) -> None:
-        self._agent, self._seed = agent, seed
+        self._agent = agent
+        self._seed = seed
 
     @classmethod
     def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
@@ -51,7 +52,8 @@ class Bulk:
 
     def probabilities(self, problem: Problem, t: int, contexts: FloatArray, draws: int) -> FloatArray:
         """What `Chances.of_each` returns; ``draws`` is 1 if they are exact."""
-        found, name = np.zeros((len(contexts), problem.n_arms)), Abilities.of(self._agent).drawn_from
+        found = np.zeros((len(contexts), problem.n_arms))
+        name = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))
         wide = self._agent.for_requests(problem, streams)
         for start, requests, context in _blocks(contexts, streams.size, draws):

@@ -35,7 +35,8 @@ class Cells:
         for i, source in enumerate(table.sources):
             self.columns.setdefault(source.column, {})[source] = i
         numbers = {source.column: i for i, source in enumerate(table.sources) if source.kind == "number"}
-        self._numbers, self._numbers_at = list(numbers), np.array(list(numbers.values()), dtype=np.int64)
+        self._numbers = list(numbers)
+        self._numbers_at = np.array(list(numbers.values()), dtype=np.int64)
         self._others = [
             (name, next(iter(parts)).kind, {source.key: i for source, i in parts.items()})
             for name, parts in self.columns.items()

@@ -215,7 +215,8 @@ def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
     if table.intercept and context[-1] != 1:
         return f"its last entry is {context[-1]:g}, not the constant 1"
     x = context[: len(table.sources)]
-    raw, width = x * table.sd + table.mean, table.high - table.low
+    raw = x * table.sd + table.mean
+    width = table.high - table.low
     if (far := (raw < table.low - width) | (raw > table.high + width)).any():
         i = far.argmax()
         low, high = ((bound[i] - table.mean[i]) / table.sd[i] for bound in (table.low, table.high))

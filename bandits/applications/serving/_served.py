@@ -36,8 +36,12 @@ class ServedAgent:
     """An agent with its pending rounds: the base of `Policy`, which checks the inputs."""
 
     def __init__(self, spec: Spec, problem: Problem, horizon: int | None, seed: int, most_waiting: int) -> None:
-        self.spec, self.horizon, self.seed, self.most_waiting = spec, horizon, seed, most_waiting
-        self.t, self._learnt = 0, 0
+        self.spec = spec
+        self.horizon = horizon
+        self.seed = seed
+        self.most_waiting = most_waiting
+        self.t = 0
+        self._learnt = 0
         self.left: FloatArray | None = None if problem.budgets is None else budgets_of(problem.budgets)
         self._start(problem)
 
@@ -78,7 +82,8 @@ class ServedAgent:
 
     def _choose(self, seen: FloatArray | None, arm: Any = None, absent: Sequence[int] = ()) -> Any:
         """Play the next round, with this arm or else the agent's; return the arm."""
-        t, spent_all = self.t + 1, arm is None and self.left is not None and (self.left < 1).any()
+        t = self.t + 1
+        spent_all = arm is None and self.left is not None and (self.left < 1).any()
         if absent:
             if arm is not None:
                 raise BadParameter("arm and absent cannot be combined: pass only one of them")
@@ -90,7 +95,9 @@ class ServedAgent:
         notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
         if played := method(self._agent, "played"):
             played(t, repeated(arm))
-        self.t, self._reminded, self._waiting[t] = t, False, (arm, notes)
+        self.t = t
+        self._reminded = False
+        self._waiting[t] = (arm, notes)
         self._drop_oldest()
         return arm
 
@@ -120,7 +127,8 @@ class ServedAgent:
 
     def _choose_many(self, requests: Requests, absent: Sequence[int]) -> IntArray:
         """Play a round for each request; return the arms."""
-        n, contexts = len(requests), requests.contexts
+        n = len(requests)
+        contexts = requests.contexts
         if self._bulk is None or contexts is None or not self._bulk.chooses(n):
             arms = np.array([self._choose(seen, None, absent) for seen in requests], dtype=np.int64)
             return arms if self.problem.n_places is None else arms.reshape(-1, self.problem.n_places)
@@ -129,7 +137,8 @@ class ServedAgent:
         arms = self._bulk.choose(self._without().problem if absent else self.problem, self.t + 1, contexts)
         notes = zip(map(np.ndarray.copy, played_features(contexts, arms)[..., None]))  # a view would keep them all
         self._waiting.update(enumerate(zip(arms.tolist(), notes, strict=True), start=self.t + 1))
-        self.t, self._reminded = self.t + n, True
+        self.t = self.t + n
+        self._reminded = True
         self._drop_oldest()
         return arms
 
@@ -141,11 +150,13 @@ class ServedAgent:
             return
         features = np.concatenate([self._waiting.pop(t)[1][0] for t in rounds]).reshape(len(rounds), -1)
         self._bulk.learn(features, np.array(arms), outcomes.rewards)
-        self._learnt, self._reminded = max(self._learnt + 1, self.t) + len(rounds) - 1, True
+        self._learnt = max(self._learnt + 1, self.t) + len(rounds) - 1
+        self._reminded = True
 
     def _learn_logged(self, requests: Requests, arms: Sequence[Any], outcomes: Outcomes) -> None:
         """Play rounds with the given arms, and learn from each at once."""
-        n, contexts = len(requests), requests.contexts
+        n = len(requests)
+        contexts = requests.contexts
         if self._bulk is None or contexts is None or not self._bulk.learns(n):
             for seen, arm, reward, shown, paid in zip(requests, arms, *outcomes, strict=True):
                 self._choose(seen, arm)
@@ -169,7 +180,8 @@ class ServedAgent:
         Raises:
             PolicyFileError: The agent keeps something that is neither an array nor a number.
         """
-        knowledge, new = take(self._agent, public=self.spec.built_in), self._new_agent(streams=streams)
+        knowledge = take(self._agent, public=self.spec.built_in)
+        new = self._new_agent(streams=streams)
         put(knowledge, new)
         if (path := difference(knowledge, take(new, public=self.spec.built_in))) is not None:
             raise PolicyFileError(
@@ -184,7 +196,8 @@ class ServedAgent:
 
         Those of the package get the horizon only where they need it: more requests may come.
         """
-        problem, streams = problem or self.problem, streams or Streams(self.seed, MIN_LANES)
+        problem = problem or self.problem
+        streams = streams or Streams(self.seed, MIN_LANES)
         if not self.spec.built_in:
             return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
         try:

@@ -39,7 +39,8 @@ class Absence:
         Raises:
             BadParameter: ``absent`` names something that is no arm, or all arms.
         """
-        listed, n_arms = np.atleast_1d(np.array([*absent])), len(self._away)
+        listed = np.atleast_1d(np.array([*absent]))
+        n_arms = len(self._away)
         if not {*listed.tolist()} <= {*range(n_arms)} or len({*listed.tolist()}) == n_arms:
             raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {[*absent]}")
         self._away[:] = False

@@ -27,7 +27,8 @@ class Chances:
     """
 
     def __init__(self, agent: Any, streams: Streams) -> None:
-        self._agent, self._streams = agent, (streams.agent, streams.ties)
+        self._agent = agent
+        self._streams = (streams.agent, streams.ties)
         self._name = Abilities.of(agent).drawn_from
         self._keys = [leaf for leaf in leaves(agent) if isinstance(leaf.value, Key)]
         self.exact = self._name is not None or is_deterministic(agent)

@@ -214,7 +214,8 @@ class Policy(ServedAgent):
             horizon: How many rounds you expect from now on.
         """
         check_whole("horizon", horizon, 1)
-        new_money, budgets = budgets_of(budget), self.problem.budgets
+        new_money = budgets_of(budget)
+        budgets = self.problem.budgets
         if self.left is None or budgets is None or len(new_money) != len(budgets):
             raise BadParameter(
                 f"budget must have one entry for each of the problem's {0 if budgets is None else len(budgets)} "
@@ -229,7 +230,10 @@ class Policy(ServedAgent):
         """A policy for another problem that knows what this one does."""
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
         put(with_room(take(self._agent, public=True), take(new._agent, public=True)), new._agent)
-        new.t, new._learnt, new._reminded, new._waiting = self.t, self._learnt, True, self._waiting.copy()
+        new.t = self.t
+        new._learnt = self._learnt
+        new._reminded = True
+        new._waiting = self._waiting.copy()
         return new
 
     def play(self, environment: Spec, rounds: int) -> FloatArray:
@@ -270,7 +274,8 @@ class Policy(ServedAgent):
 
     def leading(self) -> int | None:
         """The arm that looks best so far, if you must stop before the agent is sure; None if it never answers."""
-        arm, leading = self.answer(), method(self._agent, "leading")
+        arm = self.answer()
+        leading = method(self._agent, "leading")
         return int(leading()[0]) if arm is None and leading else arm
 
     @property

@@ -141,13 +141,15 @@ def check_training(environment: Spec, world: Any, problem: Problem) -> None:
             f"{environment.label} has {world.problem.n_arms} arms, and the policy chooses among "
             f"{problem.n_arms}: train it on an environment with as many"
         )
-    mine, theirs = problem.arm_names or (), world.problem.arm_names or ()
+    mine = problem.arm_names or ()
+    theirs = world.problem.arm_names or ()
     if moved := [name for name in mine if name in theirs and mine.index(name) != theirs.index(name)]:
         raise BadParameter(
             f"'{moved[0]}' is arm {theirs.index(moved[0])} of {environment.label}, and arm {mine.index(moved[0])} of "
             "the policy: train it on an environment with the same arms in the same order"
         )
-    shows, expected = world.problem.observation_sd, problem.observation_sd
+    shows = world.problem.observation_sd
+    expected = problem.observation_sd
     if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
         raise BadParameter(
             f"{environment.label} has a different feedback graph from the policy's problem: train it on an "

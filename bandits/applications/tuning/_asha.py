@@ -68,7 +68,8 @@ class AshaOptions:
 
         No rung lies beyond half of the steps: a trial that goes on from there would cost more than stopping saves.
         """
-        last, rungs = logged[-1], set[int]()
+        last = logged[-1]
+        rungs: set[int] = set()
         step = self.grace or max(last, 1) / SHORTEST
         while step <= last / 2:
             rungs.add(next(at for at in logged if at >= step))
@@ -94,7 +95,10 @@ class Asha:
     """
 
     def __init__(self, rungs: Sequence[int], eta: int, width: int, new_trial: Callable[[], int | None]) -> None:
-        self._rungs, self._eta, self._width, self._new_trial = rungs, eta, width, new_trial
+        self._rungs = rungs
+        self._eta = eta
+        self._width = width
+        self._new_trial = new_trial
         self._costs: list[dict[int, float]] = [{} for _ in rungs]  # by rung and trial
         self._begun = set[Leg]()
         self._running: list[tuple[int, Leg]] = []  # a heap, by the simulated time of their ends

@@ -56,8 +56,10 @@ class SearchFolder:
         self._by_cells = defaultdict[tuple[object, ...], deque[tuple[float, float, str]]](deque)
         if self._file is None:
             return
-        folder, (objective, code) = self._file.parent, _described(function)
-        declared, stored = {**declared, **objective}, _declaration_in(folder)
+        folder = self._file.parent
+        objective, code = _described(function)
+        declared = {**declared, **objective}
+        stored = _declaration_in(folder)
         self._versions: Mapping[str, str] = (stored or {}).get("versions", {})
         try:
             if stored is None:
@@ -146,7 +148,8 @@ def _compare(folder: Path, stored: Mapping[str, Any], declared: Mapping[str, Any
 
 def _described(function: Callable[..., float]) -> tuple[dict[str, Any], dict[str, str]]:
     """What names an objective, and hashes of its code: a function's source, or the files that a command names."""
-    sources, fixed = dict[str, bytes](), list[str]()
+    sources: dict[str, bytes] = {}
+    fixed: list[str] = []
     if isinstance(function, Command):
         for word in function.words():
             with suppress(OSError, ValueError):

@@ -23,8 +23,11 @@ class IsolatedFunction:
     """
 
     def __init__(self, function: Callable[..., float], file: str, name: str, timeout: float) -> None:
-        self.__wrapped__, self.settings = function, set(inspect.signature(function).parameters)
-        self._where, self._timeout, self.stop = [file, name], timeout, Event()
+        self.__wrapped__ = function
+        self.settings = set(inspect.signature(function).parameters)
+        self._where = [file, name]
+        self._timeout = timeout
+        self.stop = Event()
 
     def __call__(self, **settings: Any) -> float:
         with TemporaryDirectory() as folder:  # the function may print what it likes

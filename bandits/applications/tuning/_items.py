@@ -94,12 +94,14 @@ class ItemPlanner:
         self._arms = [*{key_of(ranges, settings): settings for settings in grid}.values()]  # a repeated one once
         if len(self._arms) < 2:
             raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")
-        streams, problem = Streams(seed, 1), Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
+        streams = Streams(seed, 1)
+        problem = Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
         self._agent = spec.build(problem, streams.for_agent())
         self._ends = [*accumulate(getattr(self._agent, "phases", [1] * tries))]
         if self._ends[-1] > tries:
             raise BadParameter(f"{spec.label} plans more than the budget of {tries:,} tries: leave out its budget")
-        self._ranges, self._order = ranges, streams.context.permutation(0, n_items)[:, 0].tolist()
+        self._ranges = ranges
+        self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
         self._played: list[int] = []  # the arm of each round
         self._pulls = [0] * len(self._arms)
         self._costs: list[float] = []  # of each round that has ended
@@ -130,7 +132,8 @@ class ItemPlanner:
         if worst == min(finite):  # else a setting that fails would equal one that works
             worst += abs(worst) or 1.0
         for t in range(sum(map(len, self._told)), len(self._costs)):
-            arm, cost = self._played[t], self._costs[t] if math.isfinite(self._costs[t]) else worst
+            arm = self._played[t]
+            cost = self._costs[t] if math.isfinite(self._costs[t]) else worst
             self._told[arm].append(cost)
             self._agent.update(t + 1, np.array([arm]), Feedback(np.array([-cost]), np.zeros(1)))
 
@@ -139,11 +142,14 @@ class ItemPlanner:
         plain = [replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)]
         means = {key_of(self._ranges, one.settings): one for one in summarised(plain, self._ranges, 1.0)}
         by_arm = {arm: means[key] for arm, own in enumerate(self._arms) if (key := key_of(self._ranges, own)) in means}
-        winner, told = self._agent.answer()[0], self._told
+        winner = self._agent.answer()[0]
+        told = self._told
         arms = sorted(by_arm, key=lambda arm: (arm != winner, -len(told[arm]), math.fsum(told[arm])))
-        ranking, second = [by_arm[arm] for arm in arms], None
+        ranking = [by_arm[arm] for arm in arms]
+        second = None
         if len(arms) > 1:
             leads = [behind - ahead for ahead, behind in zip(told[arms[0]], told[arms[1]], strict=False)]
             second = runner_up(ranking[1].settings, np.array(leads), len(self._arms))
-        best, exhausted = next(iter(ranking), None), min(self._pulls) == len(self._order)
+        best = next(iter(ranking), None)
+        exhausted = min(self._pulls) == len(self._order)
         return SearchResult(tries, best, [], goal, ranking, 0, exhausted, len(self._order), second)

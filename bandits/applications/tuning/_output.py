@@ -29,7 +29,8 @@ def _last_number(line: str) -> tuple[float, str]:
     if not tokens:
         raise RuntimeError(f"no number in the last line that it printed: {line!r:.80}")
     last = tokens[-1]
-    digits, unit = last["digits"], last["unit"] or ""
+    digits = last["digits"]
+    unit = last["unit"] or ""
     alone = not re.search(r"[^\W\d]", line)  # then commas may separate columns
     if (unit.strip("%") and len(tokens) > 1) or (alone and _THOUSANDS.fullmatch(digits)):
         raise RuntimeError(f"cannot tell which number counts in {line!r:.80}: print a name before it, and add --metric")
@@ -49,7 +50,8 @@ def _named_number(text: str, metric: str) -> tuple[float, str]:
         printed = re.findall(rf"(?<![\w@/.-])([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
         raise RuntimeError(f"it printed no number after '{metric}'.{did_you_mean(metric, printed)}".removesuffix("."))
     found = [match for match in found if not match["path"]] or found
-    last, start = found[-1], text.rfind("\n", 0, found[-1].start()) + 1
+    last = found[-1]
+    start = text.rfind("\n", 0, found[-1].start()) + 1
     rivals = {_full_name(m, metric): m["digits"] for m in found if m["path"] or m.start() >= start}
     if len(set(rivals.values())) > 1:
         names = " and ".join(f"'{each}'" for each in rivals)

@@ -41,10 +41,12 @@ class Planner:
         else:
             self._proposer = ArmProposer(spec, ranges, seed, tries)
         self._repeats = seeded or isinstance(self._proposer, ArmProposer)
-        self._ranges, self._first_format = ranges, first_format
+        self._ranges = ranges
+        self._first_format = first_format
         self._costs: dict[Hashable, float | None] = {}  # None while it is being evaluated
         self._pending: list[tuple[Proposal, Hashable, bool]] = []  # with whether it is evaluated
-        self._worst, self._stale = -math.inf, 0
+        self._worst = -math.inf
+        self._stale = 0
         self._last: Hashable = None
 
     @property
@@ -62,19 +64,22 @@ class Planner:
         while n and (proposal := self._ask()) is not None:
             key = key_of(self._ranges, proposal.settings)
             if self._repeats:
-                stale, evaluate = key == self._last and not self._first_format, True
+                stale = key == self._last and not self._first_format
+                evaluate = True
             else:
                 stale = key in self._costs and not is_stored(proposal.settings)
                 evaluate = not stale
             if not evaluate and self.exhausted:
                 return
-            self._stale, self._last = self._stale + 1 if stale else 0, key
+            self._stale = self._stale + 1 if stale else 0
+            self._last = key
             if not evaluate and (cost := self._costs[key]) is not None:
                 self._tell(proposal, cost)
                 continue
             self._pending.append((proposal, key, evaluate))
             if evaluate:
-                self._costs[key], n = None, n - 1
+                self._costs[key] = None
+                n = n - 1
                 yield proposal.settings
 
     def _ask(self) -> Proposal | None:
@@ -88,7 +93,8 @@ class Planner:
 
     def learn(self, costs: Sequence[float]) -> None:
         """Take the costs of the last batch; less is better."""
-        self._worst, new = max([self._worst, *filter(math.isfinite, costs)]), iter(costs)
+        self._worst = max([self._worst, *filter(math.isfinite, costs)])
+        new = iter(costs)
         for proposal, key, evaluated in self._pending:
             if evaluated:
                 self._costs[key] = next(new)

@@ -30,7 +30,8 @@ def words_of(command: str) -> list[str]:
         ValueError: A quotation mark is not closed.
     """
     lexer = shlex.shlex(command, posix=True)
-    lexer.whitespace_split, lexer.commenters = True, ""
+    lexer.whitespace_split = True
+    lexer.commenters = ""
     if sys.platform == "win32":
         lexer.escape = ""
     return list(lexer)
@@ -47,7 +48,8 @@ def output_of(words: Sequence[str], timeout: float | None, stop: Event) -> str:
     Raises:
         RuntimeError: It failed, took longer than ``timeout`` seconds, or was ended because ``stop`` was set.
     """
-    deadline, pipe = time.monotonic() + (timeout or math.inf), subprocess.PIPE
+    deadline = time.monotonic() + (timeout or math.inf)
+    pipe = subprocess.PIPE
     apart = sys.platform != "win32"  # on Windows, it stays in the console, whose Ctrl-C reaches it
     with (
         subprocess.Popen(words, stdout=pipe, stderr=pipe, text=True, errors="replace", start_new_session=apart) as run,
@@ -78,7 +80,8 @@ def _guarded(run: subprocess.Popen[str]) -> Iterator[None]:
             subprocess.run(["taskkill", "/F", "/T", "/PID", str(run.pid)], capture_output=True, check=False)
             raise
         return
-    words, silent = ["/bin/sh", "-c", _GUARD, str(run.pid)], subprocess.DEVNULL
+    words = ["/bin/sh", "-c", _GUARD, str(run.pid)]
+    silent = subprocess.DEVNULL
     with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=silent, stderr=silent, start_new_session=True) as guard:
         try:
             yield

@@ -58,7 +58,10 @@ class PointProposer:
     """An optimiser, which sees every range as [0, 1]."""
 
     def __init__(self, spec: Spec, ranges: Ranges, seed: int, at_once: int) -> None:
-        self._spec, self._ranges, self._seed, self._starts = spec, ranges, seed, 0
+        self._spec = spec
+        self._ranges = ranges
+        self._seed = seed
+        self._starts = 0
         self._start()
         if at_once > 1 and Abilities.of(self._agent).needs_each_value:
             raise BadParameter(
@@ -70,7 +73,8 @@ class PointProposer:
         problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(self._ranges), 1)))
         self._streams = Streams(self._seed, 1, self._starts)
         self._agent = self._spec.build(problem, self._streams.for_agent())
-        self._t, self._starts = 0, self._starts + 1
+        self._t = 0
+        self._starts = self._starts + 1
 
     def ask(self) -> Proposal:
         """The next settings."""
@@ -115,7 +119,9 @@ class ArmProposer:
         is_free = self._policy.phases or lookup("agent", spec.name).abilities.learns_own_choices
         self._in_turn = 0 if is_free else self._first  # tries that are not the agent's choice
         self._held: list[tuple[int, int, float]] = []  # round, arm and cost of the first tries
-        self._origin, self._unit, self._told = 0.0, 1.0, 0
+        self._origin = 0.0
+        self._unit = 1.0
+        self._told = 0
 
     @property
     def waits(self) -> bool:

@@ -24,9 +24,11 @@ def ranked(costs: Sequence[Sequence[float]]) -> list[int]:
     filled = [np.where(np.isfinite(own), own, worst) for own in groups.values()]
     failed = np.array([np.mean(~np.isfinite(own)) for own in groups.values()])
     with np.errstate(all="ignore"):  # squares of a diverged loss may overflow
-        n, means = np.array([len(own) for own in filled]), np.array([own.mean() for own in filled])
+        n = np.array([len(own) for own in filled])
+        means = np.array([own.mean() for own in filled])
         within = np.median([v for own in filled if len(own) > 1 for v in [own.var(ddof=1)] * (len(own) - 1)] or [0.0])
-        between, centre = means.var(), np.median(means)
+        between = means.var()
+        centre = np.median(means)
         lost = np.nan_to_num(within / (within + n * between))
     order = np.lexsort((-n, means, failed, means + lost * (centre - means)))
     indices = list(groups)

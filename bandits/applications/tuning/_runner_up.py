@@ -61,5 +61,6 @@ def runner_up(settings: dict[str, Any], leads: FloatArray, n_settings: int) -> R
     if largest := np.abs(leads).max():
         padded = np.append(leads, [-largest, largest])
         low, high = (float(end[0]) for end in t_tests(padded[:, None], 0.05 / math.comb(n_settings, 2))[1:3])
-    wins, losses = int((leads > 0).sum()), int((leads < 0).sum())
+    wins = int((leads > 0).sum())
+    losses = int((leads < 0).sum())
     return RunnerUp(settings, len(leads), wins, losses, math.fsum(leads) / len(leads), low, high)

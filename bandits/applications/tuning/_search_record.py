@@ -53,7 +53,8 @@ class _Curve:
 
     def at(self, step: int | None) -> float | None:
         """The mean at a rung, or for None at the end; None if the trial was stopped before, and has not diverged."""
-        wanted, reached = math.inf if step is None else step, max(self.rung or 0, min(map(max, self.replications)))
+        wanted = math.inf if step is None else step
+        reached = max(self.rung or 0, min(map(max, self.replications)))
         return None if self.stopped and reached < wanted and math.isfinite(self.mean()) else self.mean(wanted)
 
 
@@ -80,7 +81,8 @@ class SearchRecord:
     experiment: NeuralExperiment
 
     def __init__(self, asked: Mapping[str, Any], budget: int, out: str | Path | None, progress: Progress) -> None:
-        self._out, self._progress = out, progress
+        self._out = out
+        self._progress = progress
         self.facts: dict[str, Any] = {}
         with suppress(RunFolderError):
             self.facts = {} if out is None else RunFolder.open(out).facts()
@@ -108,7 +110,8 @@ class SearchRecord:
         goes_on = bool(self.facts)
         if self._out is not None and goes_on:
             self.folder, self.facts, stored = reopen(self._out, self._progress)
-            self.experiment, self.facts["tuned"] = cast(NeuralExperiment, stored), self.tuned
+            self.experiment = cast(NeuralExperiment, stored)
+            self.facts["tuned"] = self.tuned
         else:
             self.folder, self.facts, _ = create(first, self._out, settings, self._progress, tuned=self.tuned)
             self.experiment = first

@@ -135,8 +135,14 @@ class _Search:
         progress: Progress,
         batch: int | None,
     ) -> None:
-        self._space, self._n_trials, self._objective, self._options = space, n_trials, objective, options
-        self._record, self._settings, self._say, self._batch = record, settings, progress.say, batch
+        self._space = space
+        self._n_trials = n_trials
+        self._objective = objective
+        self._options = options
+        self._record = record
+        self._settings = settings
+        self._say = progress.say
+        self._batch = batch
         self._trials: list[Candidate] = []
         self._started = 0
         self._running: dict[str, Job] = {}
@@ -155,7 +161,8 @@ class _Search:
         if not self._running:
             self._record.finish(self._objective.sign, self._failed)
         self._record.write()
-        new, self._new = self._new, []
+        new = self._new
+        self._new = []
         return new
 
     def _take(self, result: Result) -> None:
@@ -191,7 +198,8 @@ class _Search:
 
     def _rungs(self) -> list[int] | None:
         """Steps of the rungs, with the end; None while a trial runs that will tell them."""
-        tuned, options = self._record.tuned, self._options
+        tuned = self._record.tuned
+        options = self._options
         if "rungs" not in tuned:
             logged = [1] if options is None else range(options.steps + 1) if options.steps else self._logged_steps()
             if logged is None:

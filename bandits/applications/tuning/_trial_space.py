@@ -70,7 +70,8 @@ class TrialSpace:
         width: int,
         say: Callable[[str], None],
     ) -> None:
-        self._experiment, self._say = experiment.replace(against=(), about=()), say
+        self._experiment = experiment.replace(against=(), about=())
+        self._say = say
         self._ranges = {target: self._range(target, values) for target, values in space.items()}
         for target, values in self._ranges.items():
             self._experiment = self._experiment.sweep(target, [values.grid[0]])  # which makes equal trials one
@@ -82,7 +83,8 @@ class TrialSpace:
             )
         self._proposer = PointProposer(sampler, self._ranges, experiment.seed, width)
         self._tried: dict[Hashable, float | None] = {}  # costs by settings; None until one is known
-        self._keys, self._worst = set[str](), -math.inf
+        self._keys: set[str] = set()
+        self._worst = -math.inf
         self._refusal: UsageError | None = None
 
     def _range(self, target: str, values: Any) -> Range:

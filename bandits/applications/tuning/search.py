@@ -101,15 +101,20 @@ def search(
         raise BadParameter(
             f"a hyperparameter cannot be called '{taken[0]}', which is a column of the results: rename it"
         )
-    seeded, sign = "seed" not in settings and _takes(function, "seed"), 1.0 if goal == "min" else -1.0
+    seeded = "seed" not in settings and _takes(function, "seed")
+    sign = 1.0 if goal == "min" else -1.0
     by = by or ("tpe" if items is None else "correlated_halving")
-    spec, ranges, done = agent(by) if isinstance(by, str) else by, ranges_of(settings), list[Try]()
+    spec = agent(by) if isinstance(by, str) else by
+    ranges = ranges_of(settings)
+    done: list[Try] = []
     columns = {name: str(values) for name, values in ranges.items()}
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed}
     planner: Planner | ItemPlanner
     if items is None:
         planner = Planner(spec, ranges, seed, tries, at_once, seeded=seeded, first_format=is_of_first_format(out))
-        test_set, first, declared["at_once"] = [], FIRST, at_once
+        test_set = []
+        first = FIRST
+        declared["at_once"] = at_once
     else:
         if not _takes(function, ITEM, by_keywords=True):
             raise BadParameter(
@@ -122,9 +127,11 @@ def search(
     folder = SearchFolder(out, declared, function, any_order=bool(test_set))
 
     def play(point: Mapping[str, Any], number: int) -> Try:
-        given, begun = dict(point), time.monotonic()
+        given = dict(point)
+        begun = time.monotonic()
         if test_set:
-            given[ITEM], number = test_set[point[ITEM]], seed + point[ITEM]
+            given[ITEM] = test_set[point[ITEM]]
+            number = seed + point[ITEM]
         try:
             value, error = float(function(**given, **({"seed": number} if seeded else {}))), ""
         except Exception as raised:
@@ -158,7 +165,8 @@ def search(
         ranking = summarised(done, ranges, sign)
         winner = [ranking[0].settings] * repeats if ranking and seeded else []
         again = [attempt.value for attempt in pool.map(play, winner, count(AGAIN + seed))]
-    worked, best = [value for value in again if math.isfinite(value)], ranking[0] if ranking else None
+    worked = [value for value in again if math.isfinite(value)]
+    best = ranking[0] if ranking else None
     return SearchResult(done, best, worked, goal, ranking, len(again) - len(worked), planner.exhausted)
 
 

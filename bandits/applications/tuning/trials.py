@@ -92,7 +92,8 @@ def tune(
         UsageError: There is nothing to choose, the budget is too small, or the metric has no direction.
         NotLogged: The trials have no such metric, or it is never finite.
     """
-    player, settings = player or agent("tpe" if space else "sequential_halving"), settings or Settings()
+    player = player or agent("tpe" if space else "sequential_halving")
+    settings = settings or Settings()
     if proposes_trials(player):
         objective = Objective(metric, -_sign(metric, experiment.trials))
         run = search_trials(experiment, space or {}, objective, budget, player, out, settings, progress(), batch)
@@ -121,7 +122,8 @@ def _allocate(
 ) -> tuple[Run, TrialCell | None]:
     """Let a bandit agent spend the replications. Return the run and the best trial."""
     trials = experiment.cells()
-    n, goal = len(trials), _Goal(metric, trials)
+    n = len(trials)
+    goal = _Goal(metric, trials)
     if n < 2:
         raise BadParameter(
             "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=[V,V]"
@@ -130,7 +132,9 @@ def _allocate(
     first, *phases = policy.phases or [2 * n]
     if budget < first:
         raise BadParameter(f"a budget of {budget} replications is too small: {player.label} needs at least {first}")
-    choices, sizes, best = [policy.act(arm=i % n) for i in range(first)], iter(phases), None
+    choices = [policy.act(arm=i % n) for i in range(first)]
+    sizes = iter(phases)
+    best = None
     asked, known = [first // n] * n, [0] * n  # replications that the agent wants, and those that it has learnt from
     with IdleWorkers() as workers:
         settings = replace(settings, crew=workers)
@@ -144,7 +148,9 @@ def _allocate(
             new = [iter(score[k:]) for score, k in zip(scores, known, strict=True)]
             for t, arm in choices:
                 policy.update(t, next(new[arm]))
-            known, left, answer = list(asked), budget - sum(asked), policy.answer()
+            known = list(asked)
+            left = budget - sum(asked)
+            answer = policy.answer()
             if not left or answer is not None:
                 means = np.array([score.mean() for score in scores])
                 if answer is None or not goal.finite[answer]:  # it may have diverged after the agent learnt from it
@@ -163,7 +169,8 @@ def _allocate(
 
 def _copy_files(path: str, best: TrialCell) -> None:
     """Write the files of a trial's first replication to the folder ``best``, in place of an earlier winner's."""
-    folder, files = RunFolder.open(path), load(path).files(best.key)
+    folder = RunFolder.open(path)
+    files = load(path).files(best.key)
     facts = folder.facts()
     earlier = facts.get("best_files", [])
     for name in (*earlier, *files):
@@ -247,7 +254,9 @@ class _Goal:
     """
 
     def __init__(self, metric: str, trials: Sequence[TrialCell]) -> None:
-        self._metric, self._sign, self._noise = metric, _sign(metric, [cell.trial for cell in trials]), 0.0
+        self._metric = metric
+        self._sign = _sign(metric, [cell.trial for cell in trials])
+        self._noise = 0.0
         self.finite = [True] * len(trials)
 
     def scores(self, path: str, asked: Sequence[int]) -> list[FloatArray]:

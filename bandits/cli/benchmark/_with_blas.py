@@ -17,15 +17,21 @@ def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> floa
     """Regret of LinUCB with alpha = 1; with ``disjoint``, all arms have the same features and a model each."""
     from scipy.linalg.blas import dger
 
-    rng, n_models = np.random.default_rng(0), n_arms if disjoint else 1
-    inverse, theta, true = np.tile(np.eye(d), (n_models, 1, 1)), np.zeros((n_models, d)), _sphere(rng, n_models, d)
+    rng = np.random.default_rng(0)
+    n_models = n_arms if disjoint else 1
+    inverse = np.tile(np.eye(d), (n_models, 1, 1))
+    theta = np.zeros((n_models, d))
+    true = _sphere(rng, n_models, d)
     regret = 0.0
     for _ in range(horizon):
         x = _sphere(rng, 1 if disjoint else n_arms, d)
         u = (inverse.reshape(-1, d) @ x[0]).reshape(n_arms, d) if disjoint else x @ inverse[0]
-        square, prediction, means = (u * x).sum(axis=1), (theta @ x.T).ravel(), (true @ x.T).ravel()
+        square = (u * x).sum(axis=1)
+        prediction = (theta @ x.T).ravel()
+        means = (true @ x.T).ravel()
         arm = (prediction + np.sqrt(square)).argmax()
-        m, gain = arm % n_models, 1.0 / (1.0 + square[arm])
+        m = arm % n_models
+        gain = 1.0 / (1.0 + square[arm])
         theta[m] += gain * (means[arm] + rng.standard_normal() - prediction[arm]) * u[arm]
         dger(-gain, u[arm], u[arm], a=inverse[m].T, overwrite_a=True)
         regret += means.max() - means[arm]
@@ -37,12 +43,17 @@ def lin_ts(d: int, n_arms: int, horizon: int) -> float:
     from scipy.linalg.blas import dger
 
     rng = np.random.default_rng(0)
-    root, theta, true, regret = np.eye(d), np.zeros(d), _sphere(rng, 1, d)[0], 0.0
+    root = np.eye(d)
+    theta = np.zeros(d)
+    true = _sphere(rng, 1, d)[0]
+    regret = 0.0
     for _ in range(horizon):
         x = _sphere(rng, n_arms, d)
-        arm, means = (x @ (theta + root @ rng.standard_normal(d))).argmax(), x @ true
+        arm = (x @ (theta + root @ rng.standard_normal(d))).argmax()
+        means = x @ true
         v = x[arm] @ root
-        u, variance = root @ v, 1.0 + v @ v
+        u = root @ v
+        variance = 1.0 + v @ v
         theta += (means[arm] + rng.standard_normal() - x[arm] @ theta) / variance * u
         dger(-1.0 / (variance + variance**0.5), v, u, a=root.T, overwrite_a=True)
         regret += means.max() - means[arm]

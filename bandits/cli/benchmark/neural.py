@@ -66,7 +66,8 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         replications=size,
     )
     together = TrialJob(cell, kind, 1.0 if kind == "cuda" else 0.0, batch=size)
-    alone, few = replace(together, batch=1), min(size, _ALONE)
+    alone = replace(together, batch=1)
+    few = min(size, _ALONE)
     clock = time.process_time if kind == "cpu" else time.perf_counter
 
     def seconds_per_seed(job: TrialJob, seeds: int) -> float:
@@ -156,5 +157,6 @@ def print_neural_bench(measured: dict[str, Any]) -> None:
     if measured["gpu_busy"] is None:
         say(measured["gpu_note"])
     else:
-        busy, target = measured["gpu_busy"], measured["gpu_busy_target"]
+        busy = measured["gpu_busy"]
+        target = measured["gpu_busy_target"]
         say(f"The GPU was busy {busy:.0%} of the time (target: {target:.0%}).")

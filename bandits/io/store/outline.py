@@ -38,7 +38,8 @@ class Outline:
     def of(cls, t: IntArray, values: FloatArray) -> Outline:
         """The outline of values (R, C) at rounds t, with R >= 1."""
         late = int(last_decades(t).argmax())
-        mean, slopes = values.mean(axis=0), log_slopes(t[late:], values[:, late:])
+        mean = values.mean(axis=0)
+        slopes = log_slopes(t[late:], values[:, late:])
         centred = values - mean
         squares = np.append(np.einsum("rc,rc->c", centred, centred), len(slopes) * slopes.var())
         return cls(values[:, -1].copy(), np.append(mean, slopes.mean()), squares)  # a view would keep all values
@@ -46,9 +47,13 @@ class Outline:
     @classmethod
     def joined(cls, outlines: Iterable[Outline], checkpoints: int) -> Outline:
         """The outline of the replications of several, merged as by Chan, Golub and LeVeque (1983)."""
-        n, last, mean, squares = 0, [np.zeros(0)], np.zeros(checkpoints + 1), np.zeros(checkpoints + 1)
+        n = 0
+        last = [np.zeros(0)]
+        mean = np.zeros(checkpoints + 1)
+        squares = np.zeros(checkpoints + 1)
         for outline in outlines:
-            m, shift = len(outline.last), outline.mean - mean
+            m = len(outline.last)
+            shift = outline.mean - mean
             squares += outline.squares + shift**2 * (n * m / (n + m))
             mean += shift * (m / (n + m))
             n += m

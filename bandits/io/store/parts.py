@@ -116,7 +116,8 @@ def without_overlaps(parts: Iterable[Part]) -> list[Part]:
 
 def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> list[tuple[int, int]]:
     """What ``first .. replications - 1`` still lacks, as (first, count) pairs in order."""
-    missing, position = [], first
+    missing = []
+    position = first
     for part in sorted(parts):
         if part.first > position:
             missing.append((position, min(part.first, replications) - position))

@@ -143,7 +143,8 @@ class RunFolder(Folder):
             RunFolderError: It is missing, of another version, or not what we wrote.
         """
         data, facts = read_run_json(self)
-        self._run_json, self._checksummed = {data}, facts.get("sealed") is True
+        self._run_json = {data}
+        self._checksummed = facts.get("sealed") is True
         return facts
 
     def write_facts(self, facts: Mapping[str, Any]) -> None:
@@ -227,7 +228,8 @@ class RunFolder(Folder):
 
     def unfit(self, cell: str) -> list[tuple[Part, str]]:
         """Parts of a cell that should be set aside, and why; each is read whole, with the tensors that belong to it."""
-        whole, damaged = [], []
+        whole = []
+        damaged = []
         kept_tensors = set(self._names(f"tensors/cell={cell}"))
         for part in self.listed(cell):
             try:

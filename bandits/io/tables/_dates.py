@@ -62,7 +62,8 @@ def readings_of(cells: Any) -> list[Any]:
     parts = pc.extract_regex(pc.utf8_rtrim(texts, ":"), CLOCK)
     (before, starts), (after, ends) = (pd.factorize(parts.field(name).to_pandas()) for name in ("before", "after"))
     codes, pairs = pd.factorize(before * len(ends) + after)
-    starts, ends = list(starts), [ZONE.sub("", end) for end in ends]
+    starts = list(starts)
+    ends = [ZONE.sub("", end) for end in ends]
     dates = [_dates(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
     days = {order: np.array([one.get(order) for one in dates], "datetime64[D]") for order in ORDERS}
     unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}

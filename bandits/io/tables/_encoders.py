@@ -86,7 +86,8 @@ def _model(name: str, files: str | None) -> Encode:
     folder = Path(name).expanduser()
     if files is None and (folder.is_absolute() or name.startswith(".")):
         raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
-    library, logging = import_of_extra("sentence_transformers", "text"), import_of_extra("transformers", "text").logging
+    library = import_of_extra("sentence_transformers", "text")
+    logging = import_of_extra("transformers", "text").logging
     build = partial(
         library.SentenceTransformer, str(folder) if folder.is_dir() else name, device="cpu", trust_remote_code=False
     )

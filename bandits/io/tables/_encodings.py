@@ -40,7 +40,8 @@ def _recoded(content: bytes) -> tuple[bytes, str | None]:
     if content.isascii() or _is_utf8(content):
         return content, None
     lines = dict.fromkeys(match[0] for match in TELLING.finditer(content))
-    modern, old = [line for line in lines if _is_utf8(line)], [line for line in lines if not _is_utf8(line)]
+    modern = [line for line in lines if _is_utf8(line)]
+    old = [line for line in lines if not _is_utf8(line)]
     if len(modern) < len(old):
         encoding = _guess(content if len(content) <= SAMPLE and not modern else _spread(old))
         words = set(WORD.findall(_spread(old).decode(encoding, errors="replace")))

@@ -60,7 +60,8 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
     """
     import pandas as pd
 
-    skipped, offers = Counter[str](), [Counter[tuple[str, ...]]() for _ in NAMINGS]
+    skipped = Counter[str]()
+    offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
     names_of = lru_cache(maxsize=1024)(_names)
     for event in read():
         if isinstance(event, str):

@@ -106,7 +106,8 @@ def _without_labels(
     file: str, lines: list[Line], size: int | None
 ) -> tuple[list[Line], list[str] | None, list[str] | None]:
     """The lines of a text, its index and its header; None for those that it does not have."""
-    top, side = [_label(cell) for cell in lines[0][1]], [_label(row[0]) for _, row in lines]
+    top = [_label(cell) for cell in lines[0][1]]
+    side = [_label(row[0]) for _, row in lines]
     if len(lines) == 1 or any(len(row) != len(top) for _, row in lines):
         return lines, None, None
     named = all(map(_is_word, top[1:] or top))
@@ -133,7 +134,8 @@ def _without_labels(
 
 def _in_order(name: str, lines: list[Line], index: list[str] | None, header: list[str] | None) -> Matrix:
     """The numbers, with rows and columns in one order if they have the same labels."""
-    rows, index = _numbers(name, lines), index or header
+    rows = _numbers(name, lines)
+    index = index or header
     if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
         return Matrix(rows, header)
     order = index
@@ -141,7 +143,8 @@ def _in_order(name: str, lines: list[Line], index: list[str] | None, header: lis
         order = sorted(index, key=int)
         if order != index and not _counts(index):
             raise ValueError(f"{name} has the labels {', '.join(index[:4])}, ... Sort them, or number them from 0.")
-    row_of, columns = dict(zip(index, rows, strict=True)), [header.index(label) for label in order]
+    row_of = dict(zip(index, rows, strict=True))
+    columns = [header.index(label) for label in order]
     return Matrix([[row_of[label][c] for c in columns] for label in order], order)
 
 

@@ -56,7 +56,8 @@ def _is_shared(text: str) -> bool:
 def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
     """What stands before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
     head = line[1].partition("|")[0]
-    words, tag = head.split(), ""
+    words = head.split()
+    tag = ""
     if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
         tag = words.pop().removeprefix("'")
     shown = []
@@ -160,7 +161,8 @@ def _of_object(event: dict[str, Any]) -> Event | str:
     features = list(_flat(context))
     if "Timestamp" in event:
         features.append(Feature("", "Timestamp", event["Timestamp"], True))
-    cost, probability = float(event["_label_cost"]), float(event["_label_probability"])
+    cost = float(event["_label_cost"])
+    probability = float(event["_label_probability"])
     if "_multi" not in context:
         return Event(features, str(event["_label_Action"]), cost, probability, pdrop=pdrop)
     arms = tuple(

@@ -83,9 +83,11 @@ def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
     percent = {str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats}
     paths = {link.get("Id"): link.get("Target", "") for link in links}
     for sheet in book.iterfind("{*}sheets/{*}sheet") if percent else ():
-        path, r = paths[_attribute(sheet, "id")], 0
+        path = paths[_attribute(sheet, "id")]
+        r = 0
         for row in _elements(archive, path[1:] if path.startswith("/") else f"xl/{path}", "row"):
-            r, c = int(row.get("r", r + 1)), 0
+            r = int(row.get("r", r + 1))
+            c = 0
             for cell in row:
                 letters = cell.get("r", "").rstrip("0123456789")
                 c = sum((ord(letter) - 64) * 26**k for k, letter in enumerate(letters[::-1])) or c + 1
@@ -97,7 +99,8 @@ def _percent_in_ods(archive: zipfile.ZipFile) -> Cells:
     for table in _elements(archive, "content.xml", "table"):
         rows = slice(0, 0)
         for row in table.iterfind(".//{*}table-row"):
-            rows, columns = slice(rows.stop, rows.stop + int(_attribute(row, "number-rows-repeated") or 1)), slice(0, 0)
+            rows = slice(rows.stop, rows.stop + int(_attribute(row, "number-rows-repeated") or 1))
+            columns = slice(0, 0)
             for cell in row:
                 columns = slice(columns.stop, columns.stop + int(_attribute(cell, "number-columns-repeated") or 1))
                 if _attribute(cell, "value-type") == "percentage":

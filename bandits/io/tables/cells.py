@@ -69,7 +69,8 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
         if (number := _number(cell)) is None:
             return None
         numbers[cell] = number
-    units, marks = {number.unit for number in numbers.values()}, {number.decimal for number in numbers.values()}
+    units = {number.unit for number in numbers.values()}
+    marks = {number.decimal for number in numbers.values()}
     money = {SIGNS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(MONEY, cell)}
     if "" in units and any(unit.lower() in FACTORS for unit in units):  # 980 beside 1.2 k
         return None
@@ -90,7 +91,8 @@ def _number(cell: str) -> Number | None:
         return None
     if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, of which a float would lose the end
         return None
-    digits, signs = match["digits"], [match[name] for name in ("first", "sign", "last") if match[name] not in ("", ")")]
+    digits = match["digits"]
+    signs = [match[name] for name in ("first", "sign", "last") if match[name] not in ("", ")")]
     if len(signs) > 1:
         return None
     sign = 1 if signs in ([], ["+"]) else -1

@@ -64,7 +64,8 @@ def head_of(rows: Sequence[Row]) -> Head | None:
     if above and len(rows[filled[above - 1]]) == width - 1 and _is_data(rows[top], below):
         if all(re.fullmatch(r"\d{3}", str(row[-1])) for row in (rows[top], *below)):
             raise ValueError(MORE_CELLS)
-        above, below = above - 1, [rows[top], *below]
+        above = above - 1
+        below = [rows[top], *below]
         top = filled[above]
         rows[top] = ["", *rows[top]]  # as R writes the names of rows
     remarks = [f"left out {count(above, 'line')} above the table"] if above else []
@@ -83,7 +84,8 @@ def unique(names: Sequence[str]) -> list[str]:
     """Names for all columns, each a different one: a, a.1, Unnamed: 2."""
     taken: list[str] = []
     for c, name in enumerate(names):
-        name, again = name or f"Unnamed: {c}", 0
+        name = name or f"Unnamed: {c}"
+        again = 0
         while (candidate := f"{name}.{again}" if again else name) in taken:
             again += 1
         taken.append(candidate)

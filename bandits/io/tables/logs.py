@@ -46,11 +46,14 @@ def frame_of_log(content: bytes) -> tuple[Any, list[str]] | None:
     begin = content[:SAMPLE].decode(errors="replace").lstrip()
     reader: Callable[[Sequence[str]], Iterator[Event | str]]
     if YAHOO.match(begin):
-        reader, costs = _yahoo, False
+        reader = _yahoo
+        costs = False
     elif begin.startswith("{") and ('"_label_cost"' in begin or '"_multi"' in begin):
-        reader, costs = read_dsjson, True
+        reader = read_dsjson
+        costs = True
     elif is_wabbit(begin.split("\n")):
-        reader, costs = read_wabbit, True
+        reader = read_wabbit
+        costs = True
     else:
         return None
     check_size(LOG_TIMES * len(content))

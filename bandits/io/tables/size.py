@@ -18,7 +18,8 @@ def check_size(size: int, cells: int = 0) -> None:
     Raises:
         ValueError: It says how much memory is needed, and how much there is.
     """
-    needed, available = max(MOST_TIMES * size, PER_CELL * cells), memory()
+    needed = max(MOST_TIMES * size, PER_CELL * cells)
+    available = memory()
     if needed > available:
         raise ValueError(
             f"reading it needs about {needed / 1e9:.1f} GB of memory, but {available / 1e9:.1f} GB are available: use "

@@ -119,7 +119,8 @@ class Table:
         """
         if empty is not None and self.is_empty(name):
             return np.full(len(self), empty)
-        column, where = self.column(name), f"{self.name}: column '{name}'"
+        column = self.column(name)
+        where = f"{self.name}: column '{name}'"
         if is_words(column):
             unclear = _unclear(column) if whole else None
             decimal = None if unclear is None else "." if "," in unclear else ","
@@ -182,7 +183,8 @@ class Table:
 
     def choices(self, name: str, what: str) -> tuple[list[Any], IntArray]:
         """The different values of a column in order, and the index of each row's; ``what`` says what they are."""
-        column, where = self.as_written(name), f"{self.name}: column '{name}'"
+        column = self.as_written(name)
+        where = f"{self.name}: column '{name}'"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:

@@ -123,7 +123,8 @@ def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[s
     """Cells of each row, and the number of lines that were read after it."""
     lines = (line.strip(" ") for line in lines) if separator == " " else lines
     reader = csv.reader(lines, delimiter=separator, quotechar=quote, skipinitialspace=True)
-    rows, ends = [], []
+    rows = []
+    ends = []
     for row in reader:
         rows.append(row)
         ends.append(reader.line_num)

@@ -31,7 +31,9 @@ class Adapter:
 
     def __init__(self, pipeline: Any, *, checkpointing: bool = False, digest: str = "") -> None:
         parts = pipeline.components
-        self.pipeline, self.vae, self.digest = pipeline, parts.get("vae"), digest
+        self.pipeline = pipeline
+        self.vae = parts.get("vae")
+        self.digest = digest
         freeze(*parts.values())
         if checkpointing:
             for name in parts.keys() & {"unet", "transformer", "vae"}:

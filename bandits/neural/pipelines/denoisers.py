@@ -77,13 +77,15 @@ class FlowEps:
     """
 
     def __init__(self, u: Callable[[Tensor, Tensor, Any], Tensor], schedule: Schedule) -> None:
-        self._u, self._alphas = u, torch.tensor(schedule.alphas, dtype=torch.float64, device="cpu")
+        self._u = u
+        self._alphas = torch.tensor(schedule.alphas, dtype=torch.float64, device="cpu")
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
         alpha = self._alphas.to(z.device)[t]
         size = alpha.sqrt() + (1 - alpha).sqrt()
-        time, wide = (1 - alpha).sqrt() / size, (-1, *[1] * (z.dim() - 1))
+        time = (1 - alpha).sqrt() / size
+        wide = (-1, *[1] * (z.dim() - 1))
         y = z / size.view(wide).to(z)
         return y + (1 - time).view(wide).to(z) * self._u(y, time.to(z), cond)
 
@@ -100,8 +102,11 @@ class FlowDenoiser(FlowEps):
     def __init__(self, pipeline: Flux | StableDiffusion3) -> None:
         self.schedule = scaled_linear(set_alpha_to_one=True)
         super().__init__(pipeline.u, self.schedule)
-        self.pipeline, self.digest, self.image_shape = pipeline, pipeline.digest, pipeline.image_shape
-        self.encode, self.decode = pipeline.encode, pipeline.decode
+        self.pipeline = pipeline
+        self.digest = pipeline.digest
+        self.image_shape = pipeline.image_shape
+        self.encode = pipeline.encode
+        self.decode = pipeline.decode
 
     def first(self, steps: int) -> int:
         """The offset with which a sampler begins as near to pure noise as it can: a flow knows no other beginning."""

@@ -90,7 +90,8 @@ class Flux(Adapter):
         if cond is None:
             raise AdapterError("a Flux network needs a prompt: prompt('') makes the empty one")
         network = self.pipeline.transformer
-        own, (height, width) = number_type(network), (side // 2 for side in y.shape[2:])
+        own = number_type(network)
+        height, width = (side // 2 for side in y.shape[2:])
         tokens = functional.pixel_unshuffle(y, 2).flatten(2).mT
         out = network(
             hidden_states=tokens.to(own),

@@ -72,7 +72,8 @@ def locate(model: str | Path, index: str = INDEX) -> Path:
     Raises:
         WeightsNotFound: There is none. No download is tried.
     """
-    folder, name = find(model, index), str(model)
+    folder = find(model, index)
+    name = str(model)
     if folder is not None:
         return folder
     if name.count("/") == 1 and not name.startswith((".", "/", "~")) and not Path(name).exists():

@@ -103,8 +103,12 @@ class StableCascade:
     """
 
     def __init__(self, prior: Any, decoder: Any, previewer: Any, describes: Any, *, digest: str = "") -> None:
-        self.pipeline, self.decoder, self.prior, self.digest = prior, decoder, prior.prior, digest
-        self.previewer, self.describes = previewer.float(), describes.float()
+        self.pipeline = prior
+        self.decoder = decoder
+        self.prior = prior.prior
+        self.digest = digest
+        self.previewer = previewer.float()
+        self.describes = describes.float()
         self.encoder = prior.image_encoder.float()
         freeze(*prior.components.values(), *decoder.components.values(), self.previewer, self.describes)
         decoder.set_progress_bar_config(disable=True)
@@ -189,7 +193,8 @@ class StableCascade:
 
     def _embedded(self, encoder: Any, x: Tensor) -> Tensor:
         """What an encoder of CLIP makes of images: scaled to its size, and to the colours that it knows."""
-        side, known = encoder.config.image_size, self.pipeline.feature_extractor
+        side = encoder.config.image_size
+        known = self.pipeline.feature_extractor
         small = functional.interpolate(x, (side, side), mode="bicubic", antialias=True, align_corners=False)
         mean, sd = (x.new_tensor(colours).view(3, 1, 1) for colours in (known.image_mean, known.image_std))
         embedded: Tensor = encoder(((small + 1) / 2 - mean) / sd).image_embeds

@@ -54,7 +54,8 @@ class StableDiffusion(Adapter):
         """Load the pipeline on the CPU, which its digest needs, and try a prompt."""
         loaded = cls.load(folder)
         loaded.prompt("")
-        side, indices = loaded.image_shape[-1], len(loaded.schedule)
+        side = loaded.image_shape[-1]
+        indices = len(loaded.schedule)
         seen = Pipeline(loaded.digest, "stable_diffusion", side=side, reduction=loaded.reduction, indices=indices)
         del loaded
         gc.collect()  # gigabytes, in cycles

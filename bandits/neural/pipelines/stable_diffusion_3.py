@@ -39,7 +39,8 @@ class StableDiffusion3(Adapter):
             )
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         most = transformer["pos_embed_max_size"] * 2 * reduction
-        side, digest = transformer["sample_size"] * reduction, digest_of(folder, (*PARTS, *THIRD))
+        side = transformer["sample_size"] * reduction
+        digest = digest_of(folder, (*PARTS, *THIRD))
         return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=most)
 
     @classmethod

@@ -49,8 +49,10 @@ class StableDiffusionXL(StableDiffusion):
             raise AdapterError(
                 f"the pipeline at '{folder}' scales its latents or its guidance in a way that is not supported"
             )
-        indices, reduction = len(read_scheduler(scheduler_in(folder))[0]), 2 ** (len(vae["block_out_channels"]) - 1)
-        side, digest = unet["sample_size"] * reduction, digest_of(folder, PARTS)
+        indices = len(read_scheduler(scheduler_in(folder))[0])
+        reduction = 2 ** (len(vae["block_out_channels"]) - 1)
+        side = unet["sample_size"] * reduction
+        digest = digest_of(folder, PARTS)
         return Pipeline(digest, "stable_diffusion_xl", side=side, reduction=reduction, indices=indices)
 
     @classmethod
@@ -67,7 +69,8 @@ class StableDiffusionXL(StableDiffusion):
 
     def _inputs(self, cond: Words, z: Tensor) -> dict[str, Any]:
         """The words, and that images have their whole size and were not cut, as the library has it."""
-        own, size = number_type(self.unet), [side * self.reduction for side in z.shape[2:]]
+        own = number_type(self.unet)
+        size = [side * self.reduction for side in z.shape[2:]]
         sizes = torch.tensor([*size, 0, 0, *size], device=z.device, dtype=own).expand(len(z), -1)
         added = {"text_embeds": cond.pooled.to(own).expand(len(z), -1), "time_ids": sizes}
         return {"encoder_hidden_states": cond.words.to(own).expand(len(z), -1, -1), "added_cond_kwargs": added}

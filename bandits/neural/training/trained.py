@@ -117,7 +117,9 @@ class _Entry:
     """The files of one model in the cache, and what decides its weights."""
 
     def __init__(self, recipe: Recipe, seed: int, changes: Mapping[str, Any]) -> None:
-        self.recipe, self.seed, self.settings = recipe, seed, {**recipe.settings, **changes}
+        self.recipe = recipe
+        self.seed = seed
+        self.settings = {**recipe.settings, **changes}
         with randomness_kept(CPU, seed):  # the same data in every process, even if they are drawn without a generator
             self.data = recipe.data(self.settings, seed)
         self.key = _content_key(recipe, self.settings, seed, self.data)
@@ -129,7 +131,8 @@ class _Entry:
         return self.facts_file.is_file() and self.weights_file.is_file()
 
     def read(self) -> Trained:
-        model, facts = untrained(self.recipe, self.settings, self.data), read_facts(self.facts_file)
+        model = untrained(self.recipe, self.settings, self.data)
+        facts = read_facts(self.facts_file)
         try:
             model.load_state_dict(read_tensors(self.weights_file)[0])
         except RuntimeError as error:
@@ -141,8 +144,11 @@ class _Entry:
 
     def make(self, device: torch.device, report: Callable[[str], None]) -> None:
         """Train, judge and store the model."""
-        recipe, settings, seed = self.recipe, self.settings, self.seed
-        begun, checkpoint = time.monotonic(), self.facts_file.with_suffix(".checkpoint.safetensors")
+        recipe = self.recipe
+        settings = self.settings
+        seed = self.seed
+        begun = time.monotonic()
+        checkpoint = self.facts_file.with_suffix(".checkpoint.safetensors")
 
         def learn() -> tuple[nn.Module, list[tuple[int, float]]]:
             with randomness_kept(device, seed):  # a loss may draw, and so does dropout

@@ -78,7 +78,8 @@ class TrainingJob(Job):
         """Train the model unless it is in the cache, and return its curve."""
         from .trained import trained
 
-        device, training = torch_device(self.device), self.cell.training
+        device = torch_device(self.device)
+        training = self.cell.training
         cached = self.is_cached()
         try:
             model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)

@@ -36,10 +36,13 @@ class Replications:
     def __init__(self, spec: Spec, horizon: int | None) -> None:
         if not isinstance(spec, Spec) or spec.kind != "environment":
             raise BadParameter(f"expected an environment, such as environment('river_swim'), got {_brief(spec)}")
-        self._spec, self._seed, self._replication = spec, secrets.randbits(64), -1
+        self._spec = spec
+        self._seed = secrets.randbits(64)
+        self._replication = -1
         self._environment = build_batched(spec, Streams(0, MIN_LANES))
         self.problem: Problem = self._environment.problem
-        traits, horizon = Traits.of(self._environment), self.problem.episode if horizon is None else horizon
+        traits = Traits.of(self._environment)
+        horizon = self.problem.episode if horizon is None else horizon
         if isinstance(horizon, bool) or not isinstance(horizon, int | np.integer) or not 1 <= horizon < 2**32:
             raise BadParameter(f"horizon must be a number of rounds, such as horizon=1000, got {_brief(horizon)}")
         if horizon > (traits.most_rounds or horizon):
@@ -48,7 +51,8 @@ class Replications:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
         if method(self._environment, "refuse") and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
-        self._horizon, self._knows_regret = int(horizon), not traits.regret_unknown
+        self._horizon = int(horizon)
+        self._knows_regret = not traits.regret_unknown
         self._t = self._horizon + 1  # the round to play next
 
     def observation_space(self) -> Space[Any]:
@@ -74,12 +78,15 @@ class Replications:
         """Start replication 0 of a seed, or without one the next replication."""
         seed, replication = (self._seed, self._replication + 1) if seed is None else (seed, 0)
         self._environment = self._spec.build(Streams(seed, MIN_LANES, replication))
-        self._seed, self._replication, self.problem = seed, replication, self._environment.problem
+        self._seed = seed
+        self._replication = replication
+        self.problem = self._environment.problem
         if begin := method(self._environment, "begin"):
             begin(self._horizon)
         if self.problem.box is not None:
             self._environment.watch(self)
-        self._validator, self._t = RoundValidator(self.problem, MIN_LANES, replication), 1
+        self._validator = RoundValidator(self.problem, MIN_LANES, replication)
+        self._t = 1
         self._observe()
 
     def _observe(self) -> None:
@@ -112,7 +119,8 @@ class Replications:
         """Play an action of `action_space`, or one for each learner. Returns the reward and the other feedback."""
         arms = self._arms(np.asarray(action))
         feedback = self._validator.feedback(self._environment.step(self._t, arms))
-        reward, info = feedback.reward[..., 0].tolist(), self._info(feedback)
+        reward = feedback.reward[..., 0].tolist()
+        info = self._info(feedback)
         if self._available is not None:
             info["played"] = arms[..., 0].tolist()
         self._t += 1
@@ -122,7 +130,8 @@ class Replications:
 
     def ends(self) -> tuple[bool, bool]:
         """Terminated, at the end of the problem's own episode or single round; truncated, at any other horizon."""
-        over, own = self._t > self._horizon, self._horizon == (self.problem.episode or 1)
+        over = self._t > self._horizon
+        own = self._horizon == (self.problem.episode or 1)
         return over and own, over and not own
 
     def _arms(self, action: Any) -> Any:

@@ -21,7 +21,8 @@ class BanditEnv(Env[Any, Any]):
         self._play = Replications(environment, horizon)
         if self._play.problem.n_learners is not None:
             raise BadParameter(f"{environment.label} has {self._play.problem.n_learners} learners: use to_pettingzoo")
-        self.observation_space, self.action_space = self._play.observation_space(), self._play.action_space()
+        self.observation_space = self._play.observation_space()
+        self.action_space = self._play.action_space()
         arguments = {"environment": environment, "horizon": horizon}
         self.spec = EnvSpec(f"bandits/{environment.name}", f"{__name__}:BanditEnv", kwargs=arguments)
 

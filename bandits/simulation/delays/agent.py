@@ -57,7 +57,8 @@ class DelayedAgent:
         horizon: int,
         renewed: Callable[[int], IntArray | None] | None = None,
     ) -> None:
-        self.agent, self._every = agent, arrivals.batch_every
+        self.agent = agent
+        self._every = arrivals.batch_every
         self._round_state = RoundState(agent, problem)
         self._learn_each = None if self._round_state.needed else learns_each(agent)
         in_turns = self._learn_each is None or self._every > 1 or renewed is not None
@@ -73,7 +74,8 @@ class DelayedAgent:
             self.answer = answer
         self._regret = np.full(streams.size, np.nan)  # for the log alone
         self._lists = problem.n_places is not None
-        self._renewed, self._lane = renewed, np.arange(streams.size)
+        self._renewed = renewed
+        self._lane = np.arange(streams.size)
         self._arm_reset = None if renewed is None else ArmReset(agent, problem, streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -32,7 +32,8 @@ Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels ar
 @kernel
 def put_aside(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
     """Copy m lanes of a table (n, K, B), as (n, m): row ``action[b]`` where K > 1."""
-    aside, by_arm = np.empty((len(table), lanes.size), dtype=table.dtype), table.shape[1] > 1
+    aside = np.empty((len(table), lanes.size), dtype=table.dtype)
+    by_arm = table.shape[1] > 1
     for i in range(len(table)):
         for j in range(lanes.size):
             b = unsigned(lanes[j])
@@ -60,7 +61,9 @@ class MaskedUpdate:
     """
 
     def __init__(self, agent: Agent, problem: Problem, size: int) -> None:
-        self._agent, self._problem, self._size = agent, problem, size
+        self._agent = agent
+        self._problem = problem
+        self._size = size
         self._own = method(agent, "update_some")
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
         self._arrays: list[tuple[Leaf, Words | None]] = []

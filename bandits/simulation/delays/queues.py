@@ -53,8 +53,11 @@ class ConstantDelayQueue:
     """Queue for a constant delay: the rewards of a round arrive together, except for missing ones."""
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int) -> None:
-        self._delay, self._end_of_batch, self._missing = arrivals.constant, arrivals.end_of_batch, arrivals.missing
-        self._stream, self._horizon = stream, horizon
+        self._delay = arrivals.constant
+        self._end_of_batch = arrivals.end_of_batch
+        self._missing = arrivals.missing
+        self._stream = stream
+        self._horizon = horizon
         self._pending: deque[tuple[int, DelayedRewards]] = deque()
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
@@ -108,9 +111,11 @@ def send(
             after[unsigned(new)] = after[last] if number[due] else new
             after[last] = new
             block[due] = new
-        s, i = unsigned(block[due]), unsigned(entry)
+        s = unsigned(block[due])
+        i = unsigned(entry)
         number[due] += 1
-        entries[s, i, 0], entries[s, i, 1] = b, action[b]
+        entries[s, i, 0] = b
+        entries[s, i, 1] = action[b]
         for j in range(values.shape[0]):
             entries[s, i, unsigned(2 + j)] = values[j, b]
     return action.size
@@ -120,9 +125,11 @@ def send(
 def receive(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
     """Copy the plays of a round, of which the last block is given, as columns (2 + n, m), and empty its blocks."""
     at = after[unsigned(block)]
-    after[unsigned(block)], after[-1] = after[-1], at
+    after[unsigned(block)] = after[-1]
+    after[-1] = at
     for start in range(0, plays.shape[1], _BLOCK_SIZE):
-        s, filled = unsigned(at), min(_BLOCK_SIZE, plays.shape[1] - start)
+        s = unsigned(at)
+        filled = min(_BLOCK_SIZE, plays.shape[1] - start)
         for j in range(plays.shape[0]):
             for i in range(filled):
                 plays[j, unsigned(start + i)] = entries[s, unsigned(i), j]
@@ -139,7 +146,8 @@ def turns_of(lanes: IntArray, size: int) -> tuple[IntArray, int]:
     plays = np.zeros(size, dtype=np.int64)
     for lane in lanes:
         plays[unsigned(lane)] += 1
-    turns, complete = np.full((plays.max(), size), -1), plays.min()
+    turns = np.full((plays.max(), size), -1)
+    complete = plays.min()
     for i in range(lanes.size - 1, -1, -1):
         b = unsigned(lanes[i])
         plays[b] -= 1
@@ -168,7 +176,9 @@ class RandomDelayQueue:
     """
 
     def __init__(self, arrivals: Arrivals, stream: Stream, horizon: int, *, in_turns: bool = True) -> None:
-        self._arrivals, self._stream, self._in_turns = arrivals, stream, in_turns
+        self._arrivals = arrivals
+        self._stream = stream
+        self._in_turns = in_turns
         self._pending = PendingBuffer(
             np.empty((0, _BLOCK_SIZE, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64)
         )

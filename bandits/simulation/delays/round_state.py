@@ -27,9 +27,11 @@ class RoundState:
     """
 
     def __init__(self, agent: Agent, problem: Problem) -> None:
-        self._agent, self._n_arms = agent, problem.n_arms
+        self._agent = agent
+        self._n_arms = problem.n_arms
         can = Abilities.of(agent)
-        self._played_arm_only, self._names = can.remembers_played_arm_only, can.remembers
+        self._played_arm_only = can.remembers_played_arm_only
+        self._names = can.remembers
         if self._names is None and problem.context is None:
             self._names = ()
         paths = (name.split(".") for name in self._names or ())  # a wrapper names those of the agent in it

@@ -124,9 +124,11 @@ class Arrivals:
     @property
     def share_seen(self) -> float | None:
         """Share of the plays whose rewards agents ever learn; None for none, or where that depends on the reward."""
-        never, latest = 0.0, math.inf
+        never = 0.0
+        latest = math.inf
         if self._listed is not None:
-            never, latest = float(np.isinf(self._listed).mean()), float(self._listed.max())
+            never = float(np.isinf(self._listed).mean())
+            latest = float(self._listed.max())
         if self.window is not None and latest > self.window:
             return None
         return (1.0 - self.missing) * (1.0 - never) or None
@@ -143,7 +145,8 @@ class Arrivals:
         delay = self._drawn(t, stream)
         if self.window is not None:
             converted = (reward > 0.0) & (np.floor(delay) <= self.window)
-            delay, reward = np.where(converted, delay, float(self.window)), np.where(converted, reward, 0.0)
+            delay = np.where(converted, delay, float(self.window))
+            reward = np.where(converted, reward, 0.0)
         if self.missing:
             delay = np.where(stream.uniform(t) < self.missing, np.inf, delay)
         if self.batch_every > 1:

@@ -73,10 +73,13 @@ class Copies:
             raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
         if (end := streams.first + streams.size) * n > 2**32:
             raise BadParameter(f"{n} learners in {end:,} replications exceed 2^32 random streams: use fewer of either")
-        self._n, self._outer, lanes = n, problem, n * streams.size
+        self._n = n
+        self._outer = problem
+        lanes = n * streams.size
         self._inactive = None if active is None else GrowingArms(~self._by_lane(active))
         self._action = empty((n, streams.size), np.int64)
-        self._played, self._feedback = empty(lanes, np.int64), Feedback(empty(lanes), np.full(lanes, np.nan))
+        self._played = empty(lanes, np.int64)
+        self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
         alone = self._problem_of_one()
         seed = (streams.seed + (1 + family) * _SEED_STEP) % 2**64
         own = Streams(seed, lanes, n * streams.first)

@@ -86,7 +86,8 @@ def _problem_of(one: Any) -> Problem:
     """The attribute ``problem`` of an object, or a `Problem` of its ``n_arms`` and ``reward_range``."""
     problem = getattr(one, "problem", None)
     if not isinstance(problem, Problem):
-        n_arms, interval = getattr(one, "n_arms", None), getattr(one, "reward_range", None)
+        n_arms = getattr(one, "n_arms", None)
+        interval = getattr(one, "reward_range", None)
         if not isinstance(n_arms, int | np.integer) or n_arms < 1:
             raise ValueError(f"needs an attribute n_arms of at least 1, or problem = Problem(...), got {n_arms=}")
         if interval is not None:

@@ -46,7 +46,8 @@ class _ForeignAgent:
         first = self._policies[0]
         self._selects, self._learns = (_takes_context(f, problem) for f in (first.select_arm, first.update))
         self.context: Any = None
-        self._asked, self._arms = 0, np.zeros(streams.size, dtype=np.int64)
+        self._asked = 0
+        self._arms = np.zeros(streams.size, dtype=np.int64)
         self._last: Any = None  # context that it chose by
         self.remembers = ("context",) if self._learns else ()
 
@@ -61,9 +62,11 @@ class _ForeignAgent:
 
         A policy may draw random numbers, so that asking again would change its choice.
         """
-        last, now = self._last, None if context is None else np.array(context)
+        last = self._last
+        now = None if context is None else np.array(context)
         again = t == self._asked and (last is None) == (now is None)
-        self._asked, self._last = t, now
+        self._asked = t
+        self._last = now
         if not again:
             return list(range(len(self._policies)))
         changed = np.zeros(len(self._policies)) if now is None else (now != last).reshape(-1, now.shape[-1]).any(axis=0)

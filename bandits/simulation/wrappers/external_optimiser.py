@@ -66,7 +66,8 @@ class OptimiserAgent:
             raise UnsupportedProblem(
                 "needs a continuous search space, but the environment has discrete arms: run it on black_box"
             )
-        self._box, self._asked = problem.box, 0
+        self._box = problem.box
+        self._asked = 0
         made = [type(self).make(problem.box.copy(), seed, **parameters) for seed in seeds_of(streams)]
         self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in made]
         self.needs_each_value = not all(hasattr(search, "ask") for search in made)
@@ -100,7 +101,8 @@ class _Called:
     """An optimiser that calls the function itself: it runs in a thread, and waits there for each value."""
 
     def __init__(self, search: Callable[[Function], ArrayLike]) -> None:
-        self._points, self._values = SimpleQueue[Any](), SimpleQueue[float | None]()
+        self._points = SimpleQueue[Any]()
+        self._values = SimpleQueue[float | None]()
         self._waits = False
         threading.Thread(
             target=_search, args=(search, self._points, self._values), name="optimiser", daemon=True

@@ -32,11 +32,14 @@ class Shuffled:
         order = streams.instance.permutation(1, problem.n_options or problem.n_arms)  # the environment's arms, (K, B)
         if (n := problem.n_options) is not None:  # an arm is a pair
             order = (n * order[:, None] + order).reshape(n * n, -1)
-        self.agent, self._order, self._back = agent, order, np.argsort(order, axis=0)
+        self.agent = agent
+        self._order = order
+        self._back = np.argsort(order, axis=0)
         if method(agent, "answer"):
             self.answer = self._translated
         self._lists = problem.n_places is not None
-        self._lane, self._validator = np.arange(streams.size), RoundValidator(problem, streams.size, streams.first)
+        self._lane = np.arange(streams.size)
+        self._validator = RoundValidator(problem, streams.size, streams.first)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""

@@ -37,7 +37,9 @@ class SlateAgent:
     def __init__(self, problem: Problem, size: int) -> None:
         self._taken = np.zeros((problem.n_arms, size), dtype=np.bool_)
         self._list = np.empty((problem.n_places or 1, size), dtype=np.int64)
-        self._lane, self._absent, self._regret = np.arange(size), problem.absent, np.full(size, np.nan)
+        self._lane = np.arange(size)
+        self._absent = problem.absent
+        self._regret = np.full(size, np.nan)
         alone = problem.n_places == 1
         self.problem = dataclasses.replace(
             problem, n_places=None, looks=None, absent=problem.absent if alone else self.taken
@@ -61,7 +63,8 @@ class SlateAgent:
 
     def fill(self, agent: Any) -> SlateAgent:
         """Play with this agent, which was built for `problem`."""
-        self.agent, self._learn_each = agent, learns_each(agent)
+        self.agent = agent
+        self._learn_each = learns_each(agent)
         self._masked_update = MaskedUpdate(agent, self.problem, self._lane.size)
         return self
 

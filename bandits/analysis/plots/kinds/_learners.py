@@ -53,7 +53,8 @@ def draw_learners(
         )
     values = {facts.cell: _of_learners(chosen, facts, at) for facts in cells}
     need_replications(most := max(map(len, values.values())))
-    labels, groups = chosen.colour_order, by_environment(cells)
+    labels = chosen.colour_order
+    groups = by_environment(cells)
     grid = Grid.of(list(groups), chosen.agent_labels)
     for environment, here in groups.items():
         panel = grid.panels[environment]

@@ -82,14 +82,16 @@ def draw_against(
             f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
             "choose environments with --environment"
         )
-    order, curves = chosen.colour_order, dict[str, int]()
+    order = chosen.colour_order
+    curves: dict[str, int] = {}
     for point in points:  # a curve over several agents has the colour of its first
         curves.setdefault(point.curve, order.index(point.facts.agent))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
     bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
     grid = Grid.of(panels, [*curves, *([ONE] if ratio else bounds)])
     when = moment((p.facts for p in points), at) or " at the horizon"
-    what, drawn = column.replace("_", " "), {}
+    what = column.replace("_", " ")
+    drawn = {}
     for name, panel in grid.panels.items():
         here = [point for point in points if point.panel == name and len(values[point.facts.cell])]
         drawn[name] = _Panel(panel, sweep, here, values, ratio, at, column)
@@ -209,7 +211,8 @@ class _Panel:
 
     def _x_axis(self, log_x: bool) -> None:
         """Ticks at the values where they have room."""
-        panel, values = self.panel, self.sweep.values
+        panel = self.panel
+        values = self.sweep.values
         if not self.sweep.numeric:
             panel.set_xlim(-0.4, len(values) - 0.6)
             panel.set_xticks(range(len(values)), [plain_text(shown_value(value)) for value in values])

@@ -110,7 +110,8 @@ def _reason(facts: CellInfo) -> str:
 def _draw_panel(
     panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
 ) -> None:
-    centres, width = np.arange(len(groups), dtype=np.float64), 1.0 / (len(labels) + 3)
+    centres = np.arange(len(groups), dtype=np.float64)
+    width = 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width
     asked = np.array([group.asked for group in groups])
     panel.bar(left, asked, width, color="black", label=plain_text(BOUND))
@@ -125,7 +126,9 @@ def _draw_panel(
         mean.append(middle)
         ends.append(np.stack([middle - low, high - middle]))
         panel.bar(at[-1], mean[-1], width, label=plain_text(agent), edgecolor="white", linewidth=0.0, **bar_style(i))
-    positions, means, arms = np.concatenate(at), np.concatenate(mean), np.concatenate(ends, axis=1)
+    positions = np.concatenate(at)
+    means = np.concatenate(mean)
+    arms = np.concatenate(ends, axis=1)
     top = _top(asked, means, arms[1])
     panel.set_ylim(0, top)
     whole = means <= top

@@ -75,7 +75,8 @@ def draw_difference(
     for environment, panel in grid.panels.items():
         _draw_panel(panel, references[environment], bands[environment], opened.colour_order, log, column)
         grid.head(environment)
-    what, most_or_least = column.replace("_", " "), "largest" if column in LARGER_IS_BETTER else "least"
+    what = column.replace("_", " ")
+    most_or_least = "largest" if column in LARGER_IS_BETTER else "least"
     notes = [] if reference else [f"Reference: the agent of {most_or_least} mean {what} at the end"]
     notes += environment_notes(list(references.values()))
     return grid.finish(explained(f"paired difference of {what}", band, most), notes, missing)
@@ -118,7 +119,8 @@ def _difference(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column
             "or quantiles"
         )
     read = opened.values if kind == "quantiles" else opened.evidence
-    (mine, values), (theirs, others) = read(facts, column), read(other, column)
+    mine, values = read(facts, column)
+    theirs, others = read(other, column)
     _, i, j = np.intersect1d(mine, theirs, assume_unique=True, return_indices=True)
     t, k, m = np.intersect1d(facts.checkpoints, other.checkpoints, assume_unique=True, return_indices=True)
     apart = gaps(others[np.ix_(j, m)], values[np.ix_(i, k)])

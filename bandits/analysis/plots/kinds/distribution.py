@@ -66,7 +66,8 @@ def draw_distribution(
             f"{', '.join(_BAND)}"
         )
     chosen = opened.select(agents, environments)
-    cells, column = chosen.cells, chosen.column(column)
+    cells = chosen.cells
+    column = chosen.column(column)
     values = {facts.cell: opened.singles(facts, column, facts.checkpoint(at))[1] for facts in cells}
     cells = [facts for facts in cells if len(values[facts.cell])]
     need_replications(cells)
@@ -177,7 +178,8 @@ def _draw_cloud(panel: Any, row: int, values: FloatArray, edges: FloatArray, col
     """Share of replications in each bin, upwards from the row; the fullest bin is half a row high."""
     counts, _ = np.histogram(values, edges)
     filled = np.flatnonzero(counts)
-    first, last = filled[0], filled[-1] + 1
+    first = filled[0]
+    last = filled[-1] + 1
     height = np.append(counts[first:last], counts[last - 1]) / counts.max()
     panel.fill_between(
         edges[first : last + 1],

@@ -93,7 +93,8 @@ def _draw(
         if not len(regret):
             continue
         most = max(most, len(regret) * facts.block)
-        panel, i = grid.panels[facts.environment], labels.index(facts.agent)
+        panel = grid.panels[facts.environment]
+        i = labels.index(facts.agent)
         if uncounted[facts.cell]:
             draw_level(panel, regret, band, i, names[facts.agent])
         else:

@@ -55,7 +55,8 @@ def draw_regret(
     log_axes(log, "")
     check_band(band)
     chosen = opened.select(agents, environments)
-    cells, column = chosen.cells, chosen.column(column)
+    cells = chosen.cells
+    column = chosen.column(column)
     bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
     need_replications(replications := max((curve.replications for curve in bands.values()), default=0))
     labels = chosen.colour_order
@@ -80,7 +81,8 @@ def _draw_panel(
     panel: Any, cells: Sequence[CellInfo], bands: dict[str, Band], labels: list[str], log: str, column: str
 ) -> None:
     shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
-    t, theory = cells[0].checkpoints, {}
+    t = cells[0].checkpoints
+    theory = {}
     for k, bound in enumerate(all_bounds(cells[0], column)):
         theory[bound.name] = cells[0].bound_at(None, bound)
         mark = "_" if t.size == 1 else None  # a line needs two rounds

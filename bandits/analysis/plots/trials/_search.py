@@ -35,7 +35,8 @@ def draw_curves(opened: NeuralLog) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    metric, curves = opened.search["metric"], []
+    metric = opened.search["metric"]
+    curves = []
     for trial in _drawn(opened):
         rows = opened.rows(trial.facts)
         rows = rows.filter(pc.equal(rows["metric"], metric)).to_pandas()
@@ -108,7 +109,8 @@ def _positions(axis: Any, values: Sequence[Any]) -> Sequence[float]:
 
 def _finish(figure: Figure, axes: Any, opened: NeuralLog, values: list[float]) -> None:
     """Scale and name the y axis, and add one legend of the kinds of trials."""
-    larger, finite = larger_is_better(opened), [value for value in values if math.isfinite(value)]
+    larger = larger_is_better(opened)
+    finite = [value for value in values if math.isfinite(value)]
     if not larger and min(finite) > 0 and max(finite) >= _WIDE * min(finite):
         axes[0].set_yscale("log")
     keep_within_share(axes[0], finite)

@@ -160,10 +160,14 @@ def _of(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float6
 
 def _draw(axis: Any, tensor: NDArray[np.float64], column: float, line: int, narrow: float) -> None:
     """Draw into the cell from (column, line) to (column + 1, line + 1), whose height is ``narrow`` times its width."""
-    left, right, top, bottom = column + _GAP, column + 1 - _GAP, line + _GAP, line + 1 - _GAP
+    left = column + _GAP
+    right = column + 1 - _GAP
+    top = line + _GAP
+    bottom = line + 1 - _GAP
     if (image := _image(tensor)) is not None:
         wide = narrow * image.shape[1] / image.shape[0]  # as wide as this where it is as high as the cell
-        x, y = (right - left) / 2 * min(wide, 1.0), (bottom - top) / 2 / max(wide, 1.0)
+        x = (right - left) / 2 * min(wide, 1.0)
+        y = (bottom - top) / 2 / max(wide, 1.0)
         extent = (column + 0.5 - x, column + 0.5 + x, line + 0.5 + y, line + 0.5 - y)
         times = -(-_SHARP // max(image.shape[:2]))
         image = image.repeat(times, 0).repeat(times, 1)

@@ -92,7 +92,8 @@ def _panel(opened: NeuralLog, variants: Sequence[Variant]) -> tuple[str, str, li
     if (judged := deciding(opened, variants)) is None:
         return None
     metric, better = judged
-    cost, points = next((variant.first.counts[0] for variant in variants if variant.first.counts), ""), []
+    cost = next((variant.first.counts[0] for variant in variants if variant.first.counts), "")
+    points = []
     for variant in variants:
         logged = opened.metrics(variant.first)
         if metric in logged:
@@ -115,7 +116,8 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
     contenders = contenders or list(points)
     levels = [point for point in points if point not in contenders]
     costs = sorted({point.cost for point in contenders if point.cost})
-    unequal, spread = len(costs) > 1, max(costs[-1] / costs[0], 1.5) if costs else 1.0
+    unequal = len(costs) > 1
+    spread = max(costs[-1] / costs[0], 1.5) if costs else 1.0
     for i, method in enumerate(methods):
         mine = [point for point in contenders if point.method == method]
         beside = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart

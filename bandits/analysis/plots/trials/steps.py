@@ -62,7 +62,8 @@ def draw_steps(opened: NeuralLog) -> Figure:
 
 def _series(opened: NeuralLog, facts: TrialFacts) -> dict[str, tuple[NDArray[Any], NDArray[Any]]]:
     """Of each metric with several steps, which all finished replications share: the steps (S,) and values (R, S)."""
-    rows, series = opened.rows(facts), {}
+    rows = opened.rows(facts)
+    series = {}
     for metric in opened.metrics(facts):
         mine = rows.filter(pc.equal(rows["metric"], metric))
         steps, logged = np.unique(mine["step"].to_numpy(), return_counts=True)

@@ -65,7 +65,8 @@ def larger_is_better(log: TrialRecords) -> bool:
 def ranking(log: TrialRecords) -> list[Ranked]:
     """The trials of a search: the winner, those that finished by their means, then the others by how far they came."""
     failed = {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
-    names, sign = _varied(log), -1.0 if larger_is_better(log) else 1.0
+    names = _varied(log)
+    sign = -1.0 if larger_is_better(log) else 1.0
     trials = [_ranked(log, facts, names, facts.cell in failed) for facts in log.trials]
 
     def order(trial: Ranked) -> tuple[Any, ...]:
@@ -88,7 +89,8 @@ def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: 
     several = len({other.trial_name for other in log.trials}) > 1
     settings = {"trial": facts.trial_name} if several else {}
     settings |= {name: facts.parameters[name] for name in names if name in facts.parameters}
-    metric, is_best = log.search["metric"], facts.cell == log.search.get("best")
+    metric = log.search["metric"]
+    is_best = facts.cell == log.search.get("best")
     if metric not in log.metrics(facts):
         return Ranked(facts, settings, "failed" if has_failed else "not run", 0, 0, math.nan, math.nan, math.nan, False)
     step, _, values = log.values(facts, metric)
@@ -97,13 +99,15 @@ def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: 
         found = mean_interval(values)
         ends = float(found.mean), float(found.low), float(found.high)
     else:
-        state, ends = "diverged", (math.nan, math.nan, math.nan)
+        state = "diverged"
+        ends = (math.nan, math.nan, math.nan)
     return Ranked(facts, settings, "failed" if has_failed else state, step, len(values), *ends, is_best)
 
 
 def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
     """The winner's settings, its value, and what the search has spent."""
-    metric, states = log.search["metric"], Counter(trial.state for trial in trials)
+    metric = log.search["metric"]
+    states = Counter(trial.state for trial in trials)
     if "space" in log.search:
         spent = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in _ORDER if states[s])}."
         if log.search.get("rungs") and (steps := log.search.get("steps")):

@@ -122,7 +122,9 @@ def _of_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequen
     if (judged := deciding(log, variants)) is None or about is None or not rivals:
         return None
     other = min(rivals, key=lambda variant: method_of(variant) == method_of(about))  # another method first
-    metric, task, labels = judged[0], about.task, {about.label, other.label}
+    metric = judged[0]
+    task = about.task
+    labels = {about.label, other.label}
     pair = [p for p in comparisons if (p.column, p.task) == (metric, task) and {p.agent, p.other} == labels]
     if (gain := gains_over(pair, other.label).get(about.label)) is None:
         return None
@@ -147,7 +149,8 @@ def _compared(outcomes: Sequence[Outcome]) -> str:
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
     names = {outcome.methods for outcome in outcomes}
     about, other = names.pop() if len(names) == 1 else ("the best method", "the one that it is compared with")
-    tasks, rest = count(len(outcomes), "task"), len(outcomes) - better - worse
+    tasks = count(len(outcomes), "task")
+    rest = len(outcomes) - better - worse
     if better + worse:
         sentence = (
             f"{about} is better than {other} on {better} of {tasks}, worse on {worse}, and not separated on {rest}"

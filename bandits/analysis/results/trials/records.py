@@ -67,7 +67,8 @@ class TrialRecords:
         return next(folder for folder in self.folders if folder.place == facts.run)
 
     def _rows(self, facts: TrialFacts) -> pa.Table:
-        folder, tables = self._folder_of(facts), []
+        folder = self._folder_of(facts)
+        tables = []
         for part in folder.unopened_parts(facts.cell):
             try:
                 table = folder.read_part(part)
@@ -136,7 +137,9 @@ class TrialRecords:
         """
         having = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
         steps, numbers, of_trials = zip(*(self.values(facts, metric, at) for facts in having), strict=True)
-        step, replications, values = max(steps), np.concatenate(numbers), np.concatenate(of_trials)
+        step = max(steps)
+        replications = np.concatenate(numbers)
+        values = np.concatenate(of_trials)
         if not variant.first.crossed:
             return Values(step, replications, values)
         items = replications % variant.first.items if variant.first.items else replications

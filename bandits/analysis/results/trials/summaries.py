@@ -54,7 +54,9 @@ def summary(
     """
     import pandas as pd
 
-    rows, lacking, variants = [], None, log.variants(at)
+    rows = []
+    lacking = None
+    variants = log.variants(at)
     counts = _counts(log, variants)
     _known(metric, _metrics(log, *variants))
     for variant in variants:

@@ -134,11 +134,14 @@ class Values:
         if self.items is None:
             interval = mean_interval(self.values, level, method)
             ends = (float(interval.mean), float(interval.low), float(interval.high))
-            items, networks = n, 1
+            items = n
+            networks = 1
         else:
             networks_of = np.zeros(len(self.items), dtype=np.int64) if self.networks is None else self.networks
             estimate = crossed_mean(self.values, self.items, networks_of, level)
-            ends, items, networks = (estimate.mean, estimate.low, estimate.high), estimate.items, estimate.networks
+            ends = (estimate.mean, estimate.low, estimate.high)
+            items = estimate.items
+            networks = estimate.networks
         return {
             "replications": n,
             "items": items,

@@ -37,9 +37,11 @@ class Patients:
 
     def __init__(self, noise: Noise) -> None:
         data, target = (torch.from_numpy(part).to(noise.device, noise.dtype) for part in _diabetes())
-        self._x, self._y = normalize(data, dim=-1), target
+        self._x = normalize(data, dim=-1)
+        self._y = target
         order = noise.permutation(len(target))
-        self._known, self._new = order[:, HELD_OUT:], order[:, :HELD_OUT]
+        self._known = order[:, HELD_OUT:]
+        self._new = order[:, :HELD_OUT]
 
     def draw(self, noise: Noise, contexts: int, examples: int, *, new: bool = False) -> Context:
         """Draw contexts of known patients, and a query that is another known patient, or a new one."""

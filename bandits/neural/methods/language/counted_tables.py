@@ -13,7 +13,9 @@ from bandits.numerics.arrays import FloatArray, IntArray
 
 __all__ = ["Star", "surprise_of_tables"]
 
-_TOKENS, _LEAVES, _SMOOTHING = 6, 4, 0.5
+_TOKENS = 6
+_LEAVES = 4
+_SMOOTHING = 0.5
 
 
 class Star:

@@ -20,7 +20,8 @@ def word_tokenizer(texts: Iterable[str], most: int = 2000) -> Any:
     from transformers import PreTrainedTokenizerFast
 
     words = Tokenizer(models.WordLevel(unk_token="[UNK]"))
-    words.normalizer, words.pre_tokenizer = normalizers.Lowercase(), pre_tokenizers.Whitespace()
+    words.normalizer = normalizers.Lowercase()
+    words.pre_tokenizer = pre_tokenizers.Whitespace()
     words.train_from_iterator(texts, trainers.WordLevelTrainer(vocab_size=most, special_tokens=["[UNK]"]))
     make: Any = PreTrainedTokenizerFast  # has no types
     return make(tokenizer_object=words, unk_token="[UNK]")

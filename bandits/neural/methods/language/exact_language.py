@@ -81,7 +81,8 @@ def _views(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Ten
     if not 0 <= min(x) <= max(x) < mask:
         raise TokenError(f"the tokens of a text must lie in 0 .. {mask - 1}, got {x}: {mask} is the mask token")
     for pattern in product((False, True), repeat=len(x)):
-        hidden, k = torch.tensor(pattern), sum(pattern)
+        hidden = torch.tensor(pattern)
+        k = sum(pattern)
         if k:
             times = [i / steps for i in range(1, steps + 1)]
             weight = sum(t**k * (1 - t) ** (len(x) - k) / (steps * t) for t in times)
@@ -91,7 +92,8 @@ def _views(denoise: Denoiser, x: Text, steps: int) -> Iterator[tuple[Tensor, Ten
 def sampled(denoise: Denoiser, length: int, tokens: int, steps: int, remask: float = 0.0) -> dict[Text, float]:
     """Probability of every text that the sampler writes, through all that may stand there on the way."""
     states = torch.tensor(list(product(range(tokens + 1), repeat=length)))
-    log_p, chance = denoise(states).double(), torch.zeros(len(states), dtype=torch.float64)
+    log_p = denoise(states).double()
+    chance = torch.zeros(len(states), dtype=torch.float64)
     chance[-1] = 1.0  # every token is hidden
     for i in range(steps, 0, -1):
         each = earlier(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)  # (states, L, K)

@@ -53,7 +53,8 @@ def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
     draws, masks = batch.noise("texts"), batch.noise("masks")
     parts = 1 + trial.texts * length * texts.tokens // _AT_ONCE  # of a step, to be read one after the other
     done = count()  # parts
-    autoregressive, gamma = trial.method == "autoregressive", trial.gamma if trial.method == "adlm" else 0.0
+    autoregressive = trial.method == "autoregressive"
+    gamma = trial.gamma if trial.method == "adlm" else 0.0
 
     def loss(net: Callable[..., Any], x: Tensor, z: Tensor, weight: Tensor, anchors: Tensor) -> Tensor:
         if autoregressive:

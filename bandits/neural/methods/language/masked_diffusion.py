@@ -84,8 +84,10 @@ def earlier(log_p: Tensor, z: Tensor, t: float, s: float, remask: float = 0.0) -
         raise BadParameter(f"remask must lie in [0, s / (1 - t)], got {remask:g} at t = {t:g}, s = {s:g}")
     mask = log_p.shape[-1] - 1
     revealed = ((1 - s) - (1 - remask) * (1 - t)) / t
-    if_hidden, if_seen = revealed * log_p.exp(), (1 - remask) * log_p.exp()
-    if_hidden[..., mask], if_seen[..., mask] = 1 - revealed, remask
+    if_hidden = revealed * log_p.exp()
+    if_seen = (1 - remask) * log_p.exp()
+    if_hidden[..., mask] = 1 - revealed
+    if_seen[..., mask] = remask
     return torch.where((z == mask)[..., None], if_hidden, if_seen)
 
 

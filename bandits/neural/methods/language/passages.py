@@ -53,7 +53,8 @@ def split(subjects: list[Tensor], noise: Noise) -> tuple[Passages, Passages, Pas
     """
     parts: tuple[list[Tensor], ...] = ([], [], [])
     for passages, start in zip(subjects, noise.uniform(len(subjects))[0].tolist(), strict=True):
-        turned, quarter = passages.roll(int(start * len(passages)), 0), len(passages) // 4
+        turned = passages.roll(int(start * len(passages)), 0)
+        quarter = len(passages) // 4
         pieces = torch.split(turned, [len(passages) - 2 * quarter, quarter, quarter])
         for part, piece in zip(parts, pieces, strict=True):
             part.append(piece)

@@ -45,7 +45,8 @@ class Predictor(nn.Module):
 
     def __init__(self, model: nn.Module, mask: int | None = None) -> None:
         super().__init__()
-        self.model, self.mask = model, mask
+        self.model = model
+        self.mask = mask
 
     def forward(self, tokens: Tensor) -> Tensor:
         """Logits of the tokens asked for, (N, K, vocabulary)."""

@@ -56,7 +56,9 @@ class RareWord:
     """
 
     def __init__(self, length: int, noise: Noise, words: int = 24) -> None:
-        self.length, self.words, self.tokens = length, words, 2 * words + 1
+        self.length = length
+        self.words = words
+        self.tokens = 2 * words + 1
         letters = ascii_uppercase[:words] + ascii_lowercase[:words]
         self.spell = lambda text: [letters[token] for token in text]
         draws = np.stack([np.random.default_rng(seed).dirichlet([0.15] * words, words) for seed in noise.seeds()])
@@ -66,7 +68,8 @@ class RareWord:
 
     def draw(self, noise: Noise, count: int) -> Tensor:
         """So many texts for each replication, (B, count, L)."""
-        uniforms, others = noise.uniform(count, self.length).double(), noise.uniform(count, 2).double()
+        uniforms = noise.uniform(count, self.length).double()
+        others = noise.uniform(count, 2).double()
         rare = (others[..., 0] * self.words).long()
         reached = self._table.cumsum(-1).gather(1, rare[..., None].expand(*rare.shape, self.words))
         common = (uniforms[..., None] > reached[..., None, :]).sum(-1).clamp_max(self.words - 1)
@@ -107,8 +110,10 @@ class Pieces:
         texts = torch.from_numpy(long.text[: count * length].reshape(count, length))
         texts = texts[np.random.default_rng(0).permutation(count)]
         cut = count // 10
-        self._test, self._train = texts[:cut].to(noise.device), texts[cut:].to(noise.device)
-        self.tokens, self.spell = long.different + 1, long.spell
+        self._test = texts[:cut].to(noise.device)
+        self._train = texts[cut:].to(noise.device)
+        self.tokens = long.different + 1
+        self.spell = long.spell
         self.entropy = torch.full((len(noise),), math.nan, device=noise.device)
 
     def draw(self, noise: Noise, count: int) -> Tensor:
@@ -127,11 +132,14 @@ class Pieces:
         tokens = self.tokens - 1
         alone = torch.bincount(self._train.reshape(-1), minlength=tokens).double()
         alone = (alone + 0.5) / (alone + 0.5).sum()
-        before, after, log_p = x[..., :-1], x[..., 1:], x.new_zeros(x[..., 1:].shape, dtype=alone.dtype)
+        before = x[..., :-1]
+        after = x[..., 1:]
+        log_p = x.new_zeros(x[..., 1:].shape, dtype=alone.dtype)
         for some in before.unique().split(_AT_ONCE // tokens + 1):  # a table of all pairs may be too large
             row = torch.full((tokens,), -1, device=x.device)
             row[some] = torch.arange(len(some), device=x.device)
-            first, second = row[self._train[:, :-1]], self._train[:, 1:]
+            first = row[self._train[:, :-1]]
+            second = self._train[:, 1:]
             seen = (first * tokens + second)[first >= 0]
             pairs = torch.bincount(seen, minlength=len(some) * tokens).double().reshape(-1, tokens) + 5 * alone
             asked = row[before] >= 0

@@ -121,7 +121,9 @@ def _dialogues(content: str, path: str) -> Iterator[Dialogue]:
         turn_number, _, rest = line.partition(" ")
         if turn_number == "1":
             yield Dialogue(Persona(about), turns, tuple(history[:_OPENING]), len(history) % 2 == 1)
-            about, history, turns = set(), [], []
+            about = set()
+            history = []
+            turns = []
         if "\t" not in rest:
             if rest.strip() and not rest.startswith("partner's persona:"):
                 about.add(" ".join(rest.lower().rstrip(". ").split()))

@@ -111,7 +111,8 @@ def read_questions(text: str, tokenizer: Any, length: int, count: int) -> Questi
         if len(full) >= _LEAST and len(chosen) < count:
             chosen.append(full)
             taken |= {(dialogue.opening, dialogue.begins) for dialogue in unseen}
-            mirrored, fewer = mirrored + len(own) - len(unseen), fewer + len(turns) - len(full)
+            mirrored = mirrored + len(own) - len(unseen)
+            fewer = fewer + len(turns) - len(full)
     if len(chosen) < count:
         raise BadParameter(
             f"text: {len(chosen)} speakers have {_LEAST} turns or more, expected {count} of them: lower readers or new"
@@ -154,7 +155,8 @@ def _encode(turn: Turn, tokenizer: Any, length: int) -> _Encoded:
 
 def draw_speakers(noise: Noise, speakers: list[Tensor], groups: Sequence[tuple[int, int]]) -> list[Replies]:
     """Divide speakers by lot into groups of so many, each of whom has answered so many questions."""
-    order, parts = iter(noise.permutation(len(speakers))[0].tolist()), []
+    order = iter(noise.permutation(len(speakers))[0].tolist())
+    parts = []
     for count, answered in groups:
         own = [speakers[next(order)].to(noise.device) for _ in range(count)]
         held_out = min(_ASKED, *(len(turns) // _HELD_OUT for turns in own))

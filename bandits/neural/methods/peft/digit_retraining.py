@@ -153,7 +153,8 @@ class Adapters:
 
     def __init__(self, nets: Networks, noise: Noise, *, tasks: int, rank: int) -> None:
         self._matrices = {name: weight for name, weight in nets.weights.items() if weight.ndim == 3}
-        self._up, self._down = {}, {}
+        self._up = {}
+        self._down = {}
         for name, W in self._matrices.items():
             checks.rank(rank, W.shape[2], W.shape[1])
             down = (2 * noise.uniform(tasks, rank, W.shape[2]) - 1) / W.shape[2] ** 0.5

@@ -64,8 +64,10 @@ def conflicting(noise: Noise, *, tasks: int = 10, new_tasks: int = 3) -> Suite:
         chosen = labels[:, which, rows]
         return TaskSet(x[:, None, rows], chosen, torch.ones_like(chosen, dtype=x.dtype))
 
-    old, new = slice(0, tasks), slice(tasks, None)
-    train, test = slice(0, _TRAIN), slice(_TRAIN, None)
+    old = slice(0, tasks)
+    new = slice(tasks, None)
+    train = slice(0, _TRAIN)
+    test = slice(_TRAIN, None)
     return Suite(part(old, train), part(new, train), part(new, test))
 
 
@@ -76,7 +78,8 @@ def pairs(noise: Noise) -> Suite:
     def part(firsts: list[int], rows: slice) -> TaskSet:
         return _select(x[:, rows], digit[:, rows], firsts)
 
-    train, test = slice(0, _TRAIN), slice(_TRAIN, None)
+    train = slice(0, _TRAIN)
+    test = slice(_TRAIN, None)
     return Suite(part([0, 2, 4, 6], train), part([8], train), part([8], test))
 
 

@@ -102,7 +102,8 @@ def lora_ml(
     for remark in remarks(d=d, k=k, tasks=T):
         warnings.warn(remark, stacklevel=2)
     S, C = data.S[:, None], data.C[:, None]
-    A, U = S.new_zeros(B, restarts, 1, d, d), init * noise.normal(restarts, T, d, k)
+    A = S.new_zeros(B, restarts, 1, d, d)
+    U = init * noise.normal(restarts, T, d, k)
     for _ in range(outer):
         for _ in range(inner):
             E = (A + U @ U.mT) @ S - C
@@ -160,7 +161,8 @@ def fine_tune(
     checks.positive("init", init)
     checks.at_least("steps", steps, 1)
     checks.finite("A", A)
-    U, V = init * noise.normal(d, rank), init * noise.normal(d, rank)
+    U = init * noise.normal(d, rank)
+    V = init * noise.normal(d, rank)
     path = {0: A + U @ V.mT} if 0 in record else {}
     for step in range(1, steps + 1):
         E = (A + U @ V.mT) @ data.S - data.C

@@ -68,7 +68,8 @@ def draw_tasks(noise: Noise, *, d: int = 10, k: int = 1, tasks: int = 3) -> Line
     checks.at_least("tasks", tasks, 1, "retraining needs a task")
     checks.at_least("d", d, 1)
     checks.rank(k, d, d, field="k")
-    G, U = noise.normal(d, d), noise.normal(tasks + 1, d, k)
+    G = noise.normal(d, d)
+    U = noise.normal(tasks + 1, d, k)
     return LinearTasks((G + G.mT) / 2, U)
 
 

@@ -48,7 +48,8 @@ class Readers:
     ) -> None:
         checks.at_least("readers", count, 1)
         body = deepcopy(transformer)
-        self._adapted, self._mixed = "adapter" in own, precision == "bfloat16"
+        self._adapted = "adapter" in own
+        self._mixed = precision == "bfloat16"
         self._model = Classifier(with_lora(body, rank) if self._adapted else body).to(transformer.device)
         self._model.requires_grad_(False)
         self.own = {name: _copies(name, w, count) for name, w in self._model.named_parameters() if _part(name) in own}

@@ -35,7 +35,8 @@ def warped(x: Tensor, noise: Noise, strength: float) -> Tensor:
     """Each image (B, N, side, side) turned, zoomed, sheared and moved a little by itself, with noise of 0.15."""
     B, N, side, _ = x.shape
     turn, zoom, shear, right, down = (strength * (2 * noise.uniform(5, N) - 1)).unbind(1)
-    angle, size = _TURN * turn, 1 + _ZOOM * zoom
+    angle = _TURN * turn
+    size = 1 + _ZOOM * zoom
     rows = (
         (size * angle.cos(), _ZOOM * shear - size * angle.sin(), 2 * _SHIFT / side * right),
         (size * angle.sin(), size * angle.cos(), 2 * _SHIFT / side * down),

@@ -72,7 +72,8 @@ def probe(features: Tensor, y: Tensor, new: Tensor) -> Tensor:
         y: Their labels, a column for each output, (B, n, outputs).
         new: Features to predict from, (B, N, m).
     """
-    heads, errors = [], []
+    heads = []
+    errors = []
     identity = torch.eye(features.shape[1], dtype=features.dtype, device=features.device)
     for penalty in PENALTIES:
         inverse = torch.linalg.inv(features @ features.mT + penalty * identity)

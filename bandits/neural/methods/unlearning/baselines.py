@@ -76,7 +76,8 @@ def scrub(request: Request, t: int, *, weight: float = 0.1, near: float = 1.0, l
 
 def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
     """NPO: 2 / beta mean log(1 + (p / p before)^beta), with p the probability of all labels of a sample to forget."""
-    readout, old = _labels(request), request.original(request.forgotten)
+    readout = _labels(request)
+    old = request.original(request.forgotten)
 
     def loss(net: Callable[[Tensor], Tensor], x: Tensor, y: Tensor, old: Tensor) -> Tensor:
         ratio = readout.log_likelihood(net(x), y) - readout.log_likelihood(old, y)
@@ -87,7 +88,8 @@ def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
 
 def salun(request: Request, t: int, *, weight: float = 1.0) -> Tensor:
     """SalUn: J_k + weight J_f with random wrong labels, for the half of the weights that J_f depends on most."""
-    readout, (x, y) = _labels(request), request.forgotten
+    readout = _labels(request)
+    x, y = request.forgotten
     if t == 0:
         _freeze_the_rest(request)
     sizes = torch.tensor(readout.sizes, device=y.device)

@@ -49,9 +49,11 @@ def draw_digits(noise: Noise, learnt: int, tested: int) -> DrawnDigits:
 
 def divide(pixels: Tensor, label: Tensor, noise: Noise, learnt: int, tested: int, classes: int = 10) -> DrawnDigits:
     """Draw for each replication which images (N, pixels) are learnt, and which of the others test what was."""
-    x, label = pixels.to(noise.device, noise.dtype), label.to(noise.device)
+    x = pixels.to(noise.device, noise.dtype)
+    label = label.to(noise.device)
     order = noise.permutation(len(x))
-    first, rest = order[:, :learnt], order[:, learnt : learnt + tested]
+    first = order[:, :learnt]
+    rest = order[:, learnt : learnt + tested]
     return DrawnDigits(x[first], label[first], x[rest], label[rest], classes)
 
 

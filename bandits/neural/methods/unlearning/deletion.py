@@ -66,10 +66,15 @@ class Deletion:
         training: int,
         lr: float,
     ) -> None:
-        self.kept, self.forgotten, self.new = kept, forgotten, new
-        self.base, self.readout = base, Labels(vocabulary)
+        self.kept = kept
+        self.forgotten = forgotten
+        self.new = new
+        self.base = base
+        self.readout = Labels(vocabulary)
         everything = torch.cat([kept[0], forgotten[0]], 1), torch.cat([kept[1], forgotten[1]], 1)
-        self._noise, self._steps, self._lr = noise, training, lr
+        self._noise = noise
+        self._steps = training
+        self._lr = lr
         self.learnt = self._trained(everything)
         self._expected = self._losses(self._trained(kept))
 

@@ -84,7 +84,8 @@ def forget_documents(
     noise = Noise(seed, [0], weight.device, weight.dtype)
     keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))
     checks.at_least("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
-    training, own_types = model.training, {parameter.dtype for parameter in model.parameters()}
+    training = model.training
+    own_types = {parameter.dtype for parameter in model.parameters()}
     learner = model if len(own_types) == 1 else copy.deepcopy(model)  # here all weights get the type of the adapter
     nets = Networks(lambda: Predictor(learner.eval(), mask), noise)  # dropout draws numbers of its own
     learner.train(training)

@@ -93,7 +93,8 @@ class Method:
         checks.choice("method", name, known)
         if options is not None and not isinstance(options, Mapping):
             raise BadParameter(f"options must be parameters of the method, such as {{'lr': 0.01}}, got {options!r:.60}")
-        self.name, (self._function, takes) = name, METHODS[name]
+        self.name = name
+        (self._function, takes) = METHODS[name]
         self.options = {"lr": 0.001, **(TUNED.get(study, {}).get(name, {}) if options is None else options)}
         for option, value in self.options.items():
             if option not in ("lr", "weight_decay", *takes):

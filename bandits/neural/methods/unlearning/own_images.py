@@ -59,7 +59,8 @@ def _read(folder: str, state: int) -> Classified:
     for name, images in named.items():
         if len(images) < _LEAST:
             raise BadParameter(f"images: the class '{name}' has {len(images)} images, expected at least {_LEAST}")
-    pixels, sizes = np.concatenate([*named.values()]), [len(images) for images in named.values()]
+    pixels = np.concatenate([*named.values()])
+    sizes = [len(images) for images in named.values()]
     label = np.repeat(np.arange(len(named)), sizes)
     digest = hashlib.sha256(repr(list(named)).encode() + label.tobytes() + pixels.tobytes()).hexdigest()[:16]
     return Classified((pixels / 255).astype(np.float32), label, len(named), digest)

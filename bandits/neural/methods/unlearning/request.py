@@ -102,8 +102,12 @@ class Request:
         checks.at_least("steps", steps, 1)
         for name, (x, _) in {"kept": kept, "forgotten": forgotten}.items():
             checks.finite(name, x)
-        self.nets, self.kept, self.forgotten = nets, kept, forgotten
-        self.readout, self.noise, self.steps = readout, noise, steps
+        self.nets = nets
+        self.kept = kept
+        self.forgotten = forgotten
+        self.readout = readout
+        self.noise = noise
+        self.steps = steps
         self._refuse_overlap()
         self._before = nets.copy()
         self._known: dict[int, Tensor] = {}

@@ -46,7 +46,8 @@ class ResNet(nn.Module):
     def __init__(self, outputs: int, width: int = 64, side: int = 32) -> None:
         super().__init__()
         self.side = side
-        blocks, before = [], width
+        blocks = []
+        before = width
         for stage in range(4):
             for stride in (1 if stage == 0 else 2, 1):
                 blocks.append(Block(before, before := width * 2**stage, stride))

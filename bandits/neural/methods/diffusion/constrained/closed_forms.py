@@ -41,7 +41,8 @@ def nearest_bar(bars: Tensor) -> Tensor:
 
         max over upper sets U with i of  min over lower sets D with i of  the mean of the bar's entries in both.
     """
-    entries, parts = [], bars.unbind(-1)
+    entries = []
+    parts = bars.unbind(-1)
     for i in range(4):
         uppers = [set(upper) for upper in _UPPER if i in upper]
         lowers = [set(lower) for lower in _LOWER if i in lower]

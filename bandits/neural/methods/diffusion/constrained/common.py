@@ -25,7 +25,8 @@ class _Cast:
     """Plays a model of some precision on states of float64."""
 
     def __init__(self, model: EpsModel, dtype: torch.dtype) -> None:
-        self.model, self.dtype = model, dtype
+        self.model = model
+        self.dtype = dtype
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         return self.model.eps(z.to(self.dtype), t, cond).to(z.dtype)

@@ -50,7 +50,8 @@ class ConvexProgram:
         self._owner = constraints
         self._x = cp.Variable(constraints.shape)
         flat = cp.vec(self._x, order="C")
-        m, shared = len(constraints.equal), len(constraints.rows) == 1
+        m = len(constraints.equal)
+        shared = len(constraints.rows) == 1
         self._rows = None if shared or m == 0 else cp.Parameter((m, constraints.size))
         self._bounds = cp.Parameter(m) if m else None
         self._balls = [(cp.Parameter(constraints.size), cp.Parameter(nonneg=True)) for _ in constraints.balls]

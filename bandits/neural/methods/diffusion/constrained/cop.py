@@ -106,5 +106,7 @@ def cop(
         momentum = torch.where(uphill, 1.0, momentum)
         later = (1 + (1 + 4 * momentum**2).sqrt()) / 2
         share = torch.where(uphill, 0.0, (momentum - 1) / later).reshape(-1, *[1] * (x.dim() - 1))
-        ahead, x, momentum = new + share * (new - x), new, later
+        ahead = new + share * (new - x)
+        x = new
+        momentum = later
     return finish(diffusion, x)

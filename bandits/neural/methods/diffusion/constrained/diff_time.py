@@ -71,7 +71,8 @@ def diff_time(
     diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
-        z, alpha = z.detach().requires_grad_(), schedule.alpha(t)
+        z = z.detach().requires_grad_()
+        alpha = schedule.alpha(t)
         eps, clean = diffusion.denoise(z, t)
         gradient = diffusion.gradient(constraints.misfit(clean), z).clamp(-STEEPEST, STEEPEST)
         eps = (eps + rho * math.sqrt(1 - alpha) * gradient).detach()

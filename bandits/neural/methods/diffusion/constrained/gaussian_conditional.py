@@ -63,9 +63,12 @@ def gaussian_conditional(
     constraints.require_feasible()
     draws = noise.normal(trajectories, constraints.size).double().cpu().numpy()
     mean, covariance = (part[0].double().cpu().numpy() for part in (model.law.means, model.law.covariances))
-    rows, bounds = constraints.rows.cpu().numpy(), constraints.bounds.cpu().numpy()
-    equal, root = constraints.equal.cpu().numpy(), np.linalg.cholesky(covariance)
-    x, own = np.empty((len(noise), constraints.size)), len(rows) > 1 or len(bounds) > 1
+    rows = constraints.rows.cpu().numpy()
+    bounds = constraints.bounds.cpu().numpy()
+    equal = constraints.equal.cpu().numpy()
+    root = np.linalg.cholesky(covariance)
+    x = np.empty((len(noise), constraints.size))
+    own = len(rows) > 1 or len(bounds) > 1
     for lane in range(len(noise)):
         if own or not lane:
             a, b = (part[lane if len(part) > 1 else 0] for part in (rows, bounds))

@@ -33,7 +33,8 @@ def groups_of(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
     """Which violation each row belongs to: (m,)."""
     groups: list[int] = []
     for member in members:
-        first, rows = max(groups, default=-1) + 1, member.rows.shape[-2]
+        first = max(groups, default=-1) + 1
+        rows = member.rows.shape[-2]
         if member.equality:
             groups += range(first, first + rows)
         elif isinstance(member, Ohlc):  # four orders at each moment
@@ -57,8 +58,10 @@ def nearest_penalised(
         point: x, (n,).
         weight: Weight of the violations.
     """
-    n, count = len(point), int(groups.max()) + 1
-    excess, slack = rows @ point - bounds, -np.eye(count)[groups]
+    n = len(point)
+    count = int(groups.max()) + 1
+    excess = rows @ point - bounds
+    slack = -np.eye(count)[groups]
     tolerance = np.where(equal, TOLERANCE, 0.0)
     sides = np.vstack([np.hstack([rows, slack]), np.hstack([-rows, slack])[equal], np.eye(n + count)[n:] * -1.0])
     upper = np.concatenate([tolerance - excess, (tolerance + excess)[equal], np.zeros(count)])

@@ -48,7 +48,9 @@ class Constraints:
     """
 
     def __init__(self, shape: Sequence[int], members: Sequence[Member], device: torch.device | str = "cpu") -> None:
-        self.shape, self.members, self.device = tuple(shape), tuple(members), torch.device(device)
+        self.shape = tuple(shape)
+        self.members = tuple(members)
+        self.device = torch.device(device)
         self.size = math.prod(self.shape)
         self.linear = [member for member in members if isinstance(member, LinearConstraint)]
         self.balls = [member for member in members if isinstance(member, Ball)]
@@ -237,7 +239,8 @@ class Constraints:
     def _unit_rows(self) -> tuple[FloatArray, FloatArray, BoolArray]:
         """Rows scaled to norm 1, their bounds, and which are equalities."""
         norms = torch.linalg.vector_norm(self.rows, dim=-1)
-        rows, bounds = self.rows / norms.unsqueeze(-1), self.bounds / norms
+        rows = self.rows / norms.unsqueeze(-1)
+        bounds = self.bounds / norms
         return rows.cpu().contiguous().numpy(), bounds.cpu().numpy(), self.equal.cpu().numpy()
 
     @cached_property

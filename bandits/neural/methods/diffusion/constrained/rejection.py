@@ -50,7 +50,9 @@ def rejection(
     at_least("tries", tries, 1)
     not_negative("tolerance", tolerance)
     first = unconstrained(model, constraints, noise, schedule, **sampler)
-    best, least, forward = first.x, constraints.largest_violation(first.x), first.forward
+    best = first.x
+    least = constraints.largest_violation(first.x)
+    forward = first.forward
     draws = (least <= tolerance).long()
     for _ in range(tries - 1):
         drawn = unconstrained(model, constraints, noise, schedule, **sampler)

@@ -74,7 +74,8 @@ def series_features(x: Tensor) -> Tensor:
     Of each channel: mean, standard deviation over time, mean change, standard deviation of the change, and
     the correlation of a moment with the next (0 for a constant). They are not learned.
     """
-    changes, centred = torch.diff(x, dim=1), x - x.mean(1, keepdim=True)
+    changes = torch.diff(x, dim=1)
+    centred = x - x.mean(1, keepdim=True)
     power = (centred**2).sum(1)
     lagged = (centred[:, 1:] * centred[:, :-1]).sum(1) / power.clamp_min(1e-12)
     return torch.cat([x.mean(1), x.std(1), changes.mean(1), change_sd(x), lagged], 1)

@@ -65,7 +65,8 @@ def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, 
     Of every channel that is the mean; of the last one also the mean change and the last value; and, where ``many``, the
     positions of its greatest and least values and these values.
     """
-    shape, last = series.shape, series.shape[1] - 1
+    shape = series.shape
+    last = series.shape[1] - 1
     members: list[sets.Member] = list(series.natural)
     members += [sets.mean(shape, reference[..., c].mean(1), c) for c in range(last + 1)]
     x = reference[..., last]
@@ -104,7 +105,8 @@ def judge(series: RealSeries, constraints: Constraints, x: Tensor, reference: Te
     }
     if series.natural:
         above, below = {"stocks": (1, 2), "weather": (1, 0)}[series.name]
-        each["spread"], each["spread_real"] = mean_spread(flat, above, below), mean_spread(real, above, below)
+        each["spread"] = mean_spread(flat, above, below)
+        each["spread_real"] = mean_spread(real, above, below)
     measures = {name: values.reshape(x.shape[:2]).mean(1) for name, values in each.items()}
     measures["worst_violation"] = largest.reshape(x.shape[:2]).amax(1)
     pairs = zip(x, reference, strict=True)

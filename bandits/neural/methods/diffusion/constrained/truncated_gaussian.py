@@ -69,7 +69,8 @@ def _move(
         for number in range(most + 1):
             if number == most:
                 return -1
-            first, hit = left, -1
+            first = left
+            hit = -1
             for j in range(m):
                 if across[j] > 0.0 and along[j] >= bounds[j]:  # on the wall, by rounding perhaps beyond it
                     time = 0.0

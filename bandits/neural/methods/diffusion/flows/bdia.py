@@ -38,11 +38,15 @@ def bdia(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0, mix: fl
     inner = list(zip(times, times[1:], times[2:], strict=False))  # (later, t, earlier)
 
     def towards_noise(pair: Tensor, t: float, around: tuple[float, float]) -> Tensor:
-        (before, y), (later, earlier), u = pair.unbind(1), around, flow.plain(pair[:, 1], t)
+        before, y = pair.unbind(1)
+        later, earlier = around
+        u = flow.plain(pair[:, 1], t)
         return torch.stack([y, (before - y - (earlier - t) * u) / mix + y + (later - t) * u], 1)
 
     def towards_data(pair: Tensor, t: float, around: tuple[float, float]) -> Tensor:
-        (before, y), (later, earlier), u = pair.unbind(1), around, flow.guided(pair[:, 1], t)
+        before, y = pair.unbind(1)
+        later, earlier = around
+        u = flow.guided(pair[:, 1], t)
         return torch.stack([y, mix * (before - y - (later - t) * u) + y + (earlier - t) * u], 1)
 
     steps = [(t, (later, earlier)) for later, t, earlier in inner]

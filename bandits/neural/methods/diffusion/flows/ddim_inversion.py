@@ -31,7 +31,8 @@ def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.
         depth: Share of the schedule up to which the image is inverted. Less keeps more of the image.
     """
     schedule = depth_of(scaled_linear(), depth)
-    model, steps = FlowEps(flow.ask, schedule), len(flow.times)
+    model = FlowEps(flow.ask, schedule)
+    steps = len(flow.times)
     grid: dict[str, Any] = {"steps": steps, "offset": schedule.largest_offset(steps)}
     inverted = Diffusion(model, schedule, noise, **grid, cond=flow.uncond).invert(image)
     back = Diffusion(model, schedule, noise, **grid, cond=flow.cond, uncond=flow.uncond, scale=flow.scale)

@@ -50,8 +50,11 @@ class Flow:
             raise BadParameter(
                 f"guidance scale {scale!r} needs a condition, but cond is not given: give it, or scale=1"
             )
-        self.model, self.times = model, list(pairwise(times))
-        self.cond, self.uncond, self.scale = cond, uncond, scale
+        self.model = model
+        self.times = list(pairwise(times))
+        self.cond = cond
+        self.uncond = uncond
+        self.scale = scale
         self.forward = self.backward = 0
         self.seen: dict[str, Tensor] = {}  # of this step, in the order in which a fault spreads
 

@@ -55,7 +55,8 @@ def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner:
     """
     at_least("inner", inner, 1)
     positive("rate", rate)
-    path, empties = {0.0: image}, dict[float, Tensor]()
+    path = {0.0: image}
+    empties: dict[float, Tensor] = {}
 
     def invert(y: Tensor, t: float, later: float) -> Tensor:
         path[later] = y + (later - t) * flow.ask(y, t, source)

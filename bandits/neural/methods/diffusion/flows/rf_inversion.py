@@ -93,7 +93,8 @@ def invert(flow: Flow, image: Tensor, target: Tensor, *, gamma: float = 0.5, gri
     """
     probability("gamma", gamma)
     choice("grid", grid, get_args(Grid))
-    steps, n = flow.towards_noise(), len(flow.times)
+    steps = flow.towards_noise()
+    n = len(flow.times)
     if grid == "official":
         steps = [(i / (n + 1), i / (n + 1) + t - earlier) for i, (t, earlier) in enumerate(flow.times)]
 
@@ -143,7 +144,10 @@ def edit(
     }
 
     def update(x: Tensor, t: float, earlier: float) -> Tensor:
-        h, eta_t, v, back = t - earlier, weights[t], -flow.guided(x, t), pull(x, image, t)
+        h = t - earlier
+        eta_t = weights[t]
+        v = -flow.guided(x, t)
+        back = pull(x, image, t)
         controlled = v + eta_t * (back - v)
         if sampler == "ode" or t == 1 or (sampler == "sde" and earlier == 0):
             return x + h * controlled  # the SDE has no finite drift at pure noise, and would leave noise in the result

@@ -63,7 +63,10 @@ def _conjugate_gradients(times: Callable[[Tensor], Tensor], right: Tensor, itera
     def dot(a: Tensor, b: Tensor) -> Tensor:
         return (a * b).sum((1, 2, 3), keepdim=True)
 
-    x, residual, direction, size = torch.zeros_like(right), right, right, dot(right, right)
+    x = torch.zeros_like(right)
+    residual = right
+    direction = right
+    size = dot(right, right)
     enough = _TOLERANCE**2 * size
     for _ in range(iterations):
         if not (going := size > enough).any():
@@ -71,6 +74,7 @@ def _conjugate_gradients(times: Callable[[Tensor], Tensor], right: Tensor, itera
         image = times(direction)
         step = torch.where(going, size / dot(direction, image), 0)
         x, residual = x + step * direction, residual - step * image
-        before, size = size, dot(residual, residual)
+        before = size
+        size = dot(residual, residual)
         direction = residual + torch.where(going, size / before, 0) * direction
     return x

@@ -47,7 +47,8 @@ class CosineMixture:
             return GMMEps(w, mu, sigma, self.schedule)
 
         self.codec = LinearCodec(S.to(device, dtype), SHAPE)
-        self.latent, self.pixel = model(means, covariances), model(means @ S.T, S @ covariances @ S.T)
+        self.latent = model(means, covariances)
+        self.pixel = model(means @ S.T, S @ covariances @ S.T)
 
     def posterior(self, operator: SpectralOp, y: Tensor, sigma_y: float) -> Mixture:
         """Law of the latents for each measurement y (B, ...)."""

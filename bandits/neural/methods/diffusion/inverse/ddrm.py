@@ -66,7 +66,8 @@ def ddrm(
     probability("eta", eta)
     probability("eta_b", eta_b)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
-    codec, spectral = IdentityCodec(), operator.spectral
+    codec = IdentityCodec()
+    spectral = operator.spectral
     n = start(codec, operator, y, noise)
     ybar = operator.pinv(y)
 
@@ -74,8 +75,11 @@ def ddrm(
         return math.sqrt(1 / schedule.alpha(t) - 1)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
-        after, now, fresh = sigma(t), sigma(earlier), noise.normal(*z.shape[1:])
-        x, clean = z / math.sqrt(schedule.alpha(t)), diffusion.denoise(z, t)[1]
+        after = sigma(t)
+        now = sigma(earlier)
+        fresh = noise.normal(*z.shape[1:])
+        x = z / math.sqrt(schedule.alpha(t))
+        clean = diffusion.denoise(z, t)[1]
         kept = math.sqrt(1 - eta**2)
         moved = (
             clean

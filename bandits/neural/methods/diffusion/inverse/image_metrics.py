@@ -31,7 +31,8 @@ def ssim(x: Tensor, truth: Tensor, width: float = 2.0, window: int = 7) -> Tenso
         functional.avg_pool2d(part, window, stride=1) for part in (x, truth, x * x, truth * truth, x * truth)
     )
     unbiased = n / (n - 1)
-    var_x, var_y = unbiased * (xx - mean_x**2), unbiased * (yy - mean_y**2)
+    var_x = unbiased * (xx - mean_x**2)
+    var_y = unbiased * (yy - mean_y**2)
     covariance = unbiased * (xy - mean_x * mean_y)
     c1, c2 = (0.01 * width) ** 2, (0.03 * width) ** 2
     similar = (2 * mean_x * mean_y + c1) * (2 * covariance + c2)

@@ -54,7 +54,9 @@ def mcg(
     as in ``latent_dps``.
     """
     check_weights(omega=omega)
-    length, back, codec = distance(loss), projector(operator, projection), IdentityCodec()
+    length = distance(loss)
+    back = projector(operator, projection)
+    codec = IdentityCodec()
     diffusion = Diffusion(model, schedule, noise, steps=steps, clip=clip, **sampler)
 
     def misfit(clean: Tensor) -> Tensor:

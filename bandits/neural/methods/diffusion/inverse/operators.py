@@ -66,7 +66,8 @@ class Inpainting:
             raise ShapeError(f"a mask of shape {tuple(mask.shape)} does not fit data of shape (B, *{in_shape})")
         self.in_shape: tuple[int, ...] = in_shape
         self.out_shape: tuple[int, ...] = in_shape
-        self.batch, self.mask = len(mask), mask.bool()
+        self.batch = len(mask)
+        self.mask = mask.bool()
         self.rank = self.mask.flatten(1).sum(1) * (math.prod(in_shape) // self.mask[0].numel())
         if (~self.mask).flatten(1).all(1).any():
             warnings.warn("a mask hides every pixel: that sample is drawn from the prior alone", stacklevel=2)
@@ -150,7 +151,8 @@ class Blur:
         transfer = torch.fft.rfft2(padded).unsqueeze(1)
         size = transfer.abs()
         floor = cutoff * size.amax((-2, -1), keepdim=True)
-        self._transfer, self._size = transfer * (size > floor), size * (size > floor)
+        self._transfer = transfer * (size > floor)
+        self._size = size * (size > floor)
         self.rank = in_shape[0] * (torch.fft.fft2(padded).abs() > floor[:, 0]).flatten(1).sum(1)
 
     def A(self, x: Tensor) -> Tensor:
@@ -189,7 +191,8 @@ class Matrix:
         if math.prod(self.in_shape) != d:
             raise ShapeError(f"data of shape {self.in_shape} does not have the {d} entries of a row of the matrix")
         self.batch = len(matrix) if matrix.dim() == 3 else 1
-        self.matrix, self._pinv = matrix, torch.linalg.pinv(matrix)
+        self.matrix = matrix
+        self._pinv = torch.linalg.pinv(matrix)
         _, s, self._Vt = torch.linalg.svd(matrix, full_matrices=True)
         floor = s[..., :1] * max(m, d) * torch.finfo(s.dtype).eps
         self._s = functional.pad(s * (s > floor), (0, d - s.shape[-1]))

@@ -89,7 +89,8 @@ def psld(
     check_weights(omega=omega, gamma=gamma, sigma_y=sigma_y)
     yes_or_no("renoise_prediction", renoise_prediction)
     yes_or_no("paste", paste)
-    length, back = distance(loss), projector(operator, projection)
+    length = distance(loss)
+    back = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
 
     def misfit(clean: Tensor) -> Tensor:

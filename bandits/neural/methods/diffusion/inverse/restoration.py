@@ -61,7 +61,8 @@ def matrix_of(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], nois
         OperatorError: It is not linear.
     """
     pixels = torch.eye(math.prod(shape), dtype=noise.dtype, device=noise.device).reshape(-1, *shape)
-    matrix, x = function(pixels).flatten(1).mT, noise.normal(*shape)[:1]
+    matrix = function(pixels).flatten(1).mT
+    x = noise.normal(*shape)[:1]
     if not torch.allclose(function(x).flatten(1), x.flatten(1) @ matrix.mT, atol=1e-3):
         raise OperatorError(f"{function.__name__} is not linear: these methods solve only linear inverse problems")
     return Matrix(matrix, shape)
@@ -124,8 +125,10 @@ class Chains(Noise):
     """Random streams of replications, each divided among its chains. Replications stay independent."""
 
     def __init__(self, inner: Noise, chains: int) -> None:
-        self._inner, self._chains = inner, chains
-        self.device, self.dtype = inner.device, inner.dtype
+        self._inner = inner
+        self._chains = chains
+        self.device = inner.device
+        self.dtype = inner.dtype
 
     def __len__(self) -> int:
         """Number of chains of all replications."""

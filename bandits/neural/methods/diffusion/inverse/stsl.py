@@ -95,7 +95,8 @@ def stsl(
     choice("trace_mode", trace_mode, get_args(TraceMode))
     choice("trace_weight", trace_weight, get_args(TraceWeight))
     at_least("inner", inner, 1)
-    length, back = distance(loss), projector(operator, projection)
+    length = distance(loss)
+    back = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
     z = start(codec, operator, y, noise, init)
     if init is None and start_from == "ddim_forward":

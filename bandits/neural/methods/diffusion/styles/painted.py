@@ -44,7 +44,8 @@ class PaintedDigits:
         spread = SPREAD**2 * torch.eye(COLOURS, device=device).expand(len(means), -1, -1)
         self._digits = FlowEps(flow.u, schedule)
         self._colours = GMMEps(means.new_full((len(means),), 1 / len(means)), means, spread, schedule)
-        self._codec, self._shape = codec, shape
+        self._codec = codec
+        self._shape = shape
 
     @property
     def size(self) -> int:
@@ -53,7 +54,8 @@ class PaintedDigits:
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Noise in rows (B, size) at the indices t (B,), given digits (B,)."""
-        latents, colours = z[:, :-COLOURS].reshape(-1, *self._shape), z[:, -COLOURS:]
+        latents = z[:, :-COLOURS].reshape(-1, *self._shape)
+        colours = z[:, -COLOURS:]
         return torch.cat([self._digits.eps(latents, t, cond).flatten(1), self._colours.eps(colours, t)], 1)
 
     def paint(self, z: Tensor) -> Tensor:
