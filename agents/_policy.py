@@ -7,12 +7,11 @@ import re
 from typing import Any, Literal, get_type_hints
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, argmax, argmax_random, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 __all__ = ["Family", "ScorePolicy", "Tie", "leave_out"]
 
@@ -59,7 +58,7 @@ def _explained(cls: type) -> dict[str, str]:
 
 
 @kernel
-def _lowest_where(absent: NDArray[np.bool_], index: FloatArray) -> None:
+def _lowest_where(absent: BoolArray, index: FloatArray) -> None:
     for k in range(index.shape[0]):
         for b in range(index.shape[1]):
             index[k, b] = -HUGE if absent[k, b] else index[k, b]

@@ -15,14 +15,12 @@ Shapes use K for arms, B for replications and N for learners.
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeGuard, TypeVar
 
-import numpy as np
-from numpy.typing import NDArray
-
-from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels
+from .numerics.arrays import BoolArray
+from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels, method
 
 __all__ = [
     "SupportsActiveSets",
@@ -54,6 +52,18 @@ __all__ = [
     "SupportsUpperBoundOf",
     "SupportsWatch",
 ]
+
+P = TypeVar("P")
+
+
+def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
+    """Return whether an agent or environment, or its class, has the methods of one of the protocols below.
+
+    This is how the engine finds optional methods, so the type checker verifies each of their calls. Unlike with
+    ``isinstance``, data under a method's name, such as a counter ``played``, do not count.
+    """
+    return all(method(holder, name) for name in vars(interface)["__abstractmethods__"])
+
 
 # --- agents: best-arm identification
 
@@ -108,7 +118,7 @@ class SupportsMaskedUpdate(Protocol):
     """Delayed feedback: an agent whose state is not in arrays, so that the engine cannot undo an update."""
 
     @abstractmethod
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn only in the replications where ``seen`` (B,) is true."""
 
 
@@ -159,11 +169,11 @@ class SupportsActiveSets(Protocol):
     """
 
     @abstractmethod
-    def holds(self, arm: IntArray) -> NDArray[np.bool_]:
+    def holds(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its active set: bool (N, B)."""
 
     @abstractmethod
-    def keeps(self, arm: IntArray) -> NDArray[np.bool_]:
+    def keeps(self, arm: IntArray) -> BoolArray:
         """Whether that arm is in its sticky set, which it never drops: bool (N, B)."""
 
 

@@ -11,13 +11,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .errors import UnsupportedProblem
-from .numerics.arrays import FloatArray, IntArray
+from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.kernels import best_arms, best_of
 
 if TYPE_CHECKING:
     from .network import Design, Network
-
-__all__ = ["Arms", "Context", "Feedback", "Population", "Problem", "Rewards", "Truth", "lists_of"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -122,20 +120,20 @@ class GrowingArms:
         absent: The arms that are absent at first, bool (K, B).
     """
 
-    def __init__(self, absent: NDArray[np.bool_]) -> None:
+    def __init__(self, absent: BoolArray) -> None:
         self._absent = absent
-        self._callbacks: list[Callable[[NDArray[np.bool_], NDArray[np.bool_]], None]] = []
+        self._callbacks: list[Callable[[BoolArray, BoolArray], None]] = []
 
-    def __call__(self, t: int) -> NDArray[np.bool_]:
+    def __call__(self, t: int) -> BoolArray:
         """The arms that are absent now, bool (K, B)."""
         return self._absent
 
-    def subscribe(self, callback: Callable[[NDArray[np.bool_], NDArray[np.bool_]], None]) -> None:
+    def subscribe(self, callback: Callable[[BoolArray, BoolArray], None]) -> None:
         """Call ``callback(absent, added)``, both bool (K, B), now and whenever arms are added."""
         self._callbacks.append(callback)
         callback(self._absent, np.zeros_like(self._absent))
 
-    def add(self, arms: NDArray[np.bool_]) -> None:
+    def add(self, arms: BoolArray) -> None:
         """Make these arms available from now on, bool (K, B)."""
         if (added := arms & self._absent).any():
             self._absent = self._absent & ~added
@@ -177,7 +175,7 @@ class Arms:
     arm_values: FloatArray | None = None
     arm_groups: IntArray | None = None
     box: FloatArray | None = None
-    absent: Callable[[int], NDArray[np.bool_]] | None = None
+    absent: Callable[[int], BoolArray] | None = None
     n_options: int | None = None
     n_places: int | None = None
     lists: IntArray | None = None

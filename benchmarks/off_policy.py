@@ -14,8 +14,8 @@ from typing import Any
 
 import numpy as np
 
-from bandits.applications.offline_evaluation._estimators import estimate
-from bandits.applications.offline_evaluation._reward_model import cross_fitted
+from bandits.applications.offline_evaluation.estimators import estimate
+from bandits.applications.offline_evaluation.reward_model import cross_fitted
 
 ROWS, DAYS = 2000, 20
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import bandits
-from bandits._compat import RENAMED
+from bandits._compat.tables import RENAMED
 
 __all__ = ["anchor", "described", "exported", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
 

@@ -22,8 +22,8 @@ from typing import Any
 from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, shown, signature
 
 import bandits
-from bandits.cli._catalogue import by_setting
-from bandits.cli._help import COMMAND_GROUPS
+from bandits.cli.catalogue import by_setting
+from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec

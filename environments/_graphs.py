@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits.io.tables._matrices import Matrix, read_matrix
+from bandits.io.tables.matrices import Matrix, read_matrix
 
 __all__ = ["Edges", "Nodes", "edges_of", "is_graph_object", "read_graph"]
 

@@ -22,7 +22,7 @@ import snippets
 from bandits import registry
 from bandits.cli import main
 from bandits.io.plugins import files as plugins
-from bandits.numerics._compile_notice import notice
+from bandits.numerics.compile_notice import notice
 from bandits.runs import provenance, run
 
 gc.set_threshold(20_000, 50, 100)  # hundreds of thousands of objects are imported, which need not be searched so often

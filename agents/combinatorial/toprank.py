@@ -21,20 +21,17 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import known_horizon
 from ._lists import ListPolicy
 
 __all__ = ["TopRank"]
-
-BoolArray = NDArray[np.bool_]
 
 
 @kernel

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics._vectors import load, store
 from bandits.numerics.kernels import kernel, unsigned
+from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
 TILE = 32  # vectors: four registers of eight. The number N of vectors is a multiple of it

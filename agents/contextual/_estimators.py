@@ -20,8 +20,8 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.installing import import_of_extra
 from bandits.errors import did_you_mean, in_one_line
+from bandits.text.installing import import_of_extra
 
 __all__ = ["estimator_of", "text_of"]
 

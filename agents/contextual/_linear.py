@@ -11,13 +11,12 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import inner_products, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least, known_context
 from .._policy import Tie
@@ -206,7 +205,7 @@ class LinearPolicy(BulkPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self._see(t, action, feedback.reward, self._ones)
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true: elsewhere the observation has weight 0, which changes no bit."""
         self._see(t, action, feedback.reward, seen.astype(np.float64))
 

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from bandits.numerics._vectors import load, store
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import FEW_LANES, inline, kernel, lean_kernel, unsigned
 from bandits.numerics.streams import Stream
+from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
 __all__ = ["Network", "first_network"]

@@ -12,8 +12,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics._vectors import Starts, load, prefetch, read_block, store, write_block
 from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
+from bandits.numerics.vectors import Starts, load, prefetch, read_block, store, write_block
 from bandits.protocol import FloatArray
 
 __all__ = [

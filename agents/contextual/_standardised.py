@@ -21,11 +21,10 @@ or the scale of a feature has grown eightfold.
 from __future__ import annotations
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import inner_products, kernel
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._ridge import Ridge
 
@@ -51,7 +50,7 @@ def encode(x: FloatArray, origin: FloatArray, unit: FloatArray, out: FloatArray)
 @kernel
 def observe(
     x: FloatArray, weight: FloatArray, count: FloatArray, origin: FloatArray, unit: FloatArray, n_varying: FloatArray,
-    mean: FloatArray, squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: NDArray[np.bool_],
+    mean: FloatArray, squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: BoolArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Update `FeatureScales` where the weight is not 0, and replace the first d rows of x by u."""
     for b in range(weight.size):
@@ -79,7 +78,7 @@ def observe(
 @kernel
 def observe_rows(
     x: FloatArray, count: FloatArray, origin: FloatArray, unit: FloatArray, n_varying: FloatArray, mean: FloatArray,
-    squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: NDArray[np.bool_],
+    squares: FloatArray, deviations: FloatArray, scale: FloatArray, grown: BoolArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """`observe` the rows of x (n, d + 1, 1) in the first lane, until a scale has grown; return their number."""
     one = np.ones(1)
@@ -111,7 +110,7 @@ class FeatureScales:
         """Write u for every arm: x is (d, K, B), out (d + 1, K, B)."""
         encode(x, self.origin, self.unit, out)
 
-    def observe(self, x: FloatArray, weight: FloatArray) -> NDArray[np.bool_]:
+    def observe(self, x: FloatArray, weight: FloatArray) -> BoolArray:
         """Learn from the context in x (d + 1, B) and replace it by u; return the lanes whose scales are outdated."""
         observe(
             x, weight, self.count, self.origin, self.unit, self.n_varying,

@@ -11,11 +11,10 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import full, zeros
 from bandits.numerics.streams import Streams
-from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_at_least, check_within
 from .._policy import ScorePolicy, Tie
@@ -87,7 +86,7 @@ class TrainedNetwork:
         """Features (d, n, B) with a constant as the last one."""
         return np.concatenate([x, np.full((1, *x.shape[1:]), self._one)])
 
-    def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: NDArray[np.bool_]) -> Iterator[Lesson]:
+    def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[Lesson]:
         """Remember an observation where ``seen`` is true, and train the networks for which it is time.
 
         x (d, B) has the features with the constant, and ``model`` (B,) says which prediction the reward belongs to.
@@ -132,7 +131,7 @@ class NeuralPolicy(ScorePolicy):
     """
 
     leaves_out_arms = True
-    update_some: Callable[[int, IntArray, Feedback, NDArray[np.bool_]], None]
+    update_some: Callable[[int, IntArray, Feedback, BoolArray], None]
 
     def __init__(
         self,

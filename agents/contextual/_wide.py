@@ -8,10 +8,9 @@ as its last axis. A lane whose weight is 0 is passed over.
 from __future__ import annotations
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import kernel, log1p, unsigned
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._panels import add_outer, product, rotate_in, solve_lower, solve_upper, square, write_eight_squares
 
@@ -98,7 +97,7 @@ def write_shared_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) ->
 
 
 @kernel
-def rotate(lower: FloatArray, stale: NDArray[np.bool_], model: IntArray, x: FloatArray, weight: FloatArray) -> None:
+def rotate(lower: FloatArray, stale: BoolArray, model: IntArray, x: FloatArray, weight: FloatArray) -> None:
     """``lower lower' += w x x'`` in each lane's model, which becomes ``stale`` (M, B) for `draw`."""
     d = len(x)
     own = np.zeros(d + 8)
@@ -116,7 +115,7 @@ def rotate(lower: FloatArray, stale: NDArray[np.bool_], model: IntArray, x: Floa
 
 @kernel
 def draw(
-    lower: FloatArray, moment: FloatArray, whitened: FloatArray, stale: NDArray[np.bool_],
+    lower: FloatArray, moment: FloatArray, whitened: FloatArray, stale: BoolArray,
     noise: FloatArray, out: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write ``lower'^-1 (whitened + noise)`` of every model (d, M, B): noise is (M d, B).

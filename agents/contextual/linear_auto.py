@@ -34,12 +34,11 @@ from abc import abstractmethod
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, inner_products, kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._bulk import FIRST, BulkPolicy
@@ -165,7 +164,7 @@ class SelfTuning(BulkPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self._learn(t, action, feedback.reward, self._ones)
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn where ``seen`` (B,) is true: elsewhere the observation has weight 0, which changes no bit."""
         self._learn(t, action, feedback.reward, seen.astype(np.float64))
 

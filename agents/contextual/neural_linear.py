@@ -22,11 +22,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-import numpy as np
-from numpy.typing import NDArray
-
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import known_context
@@ -56,7 +53,7 @@ class NeuralLinear(NeuralPolicy):
         self._x = self.trained.with_constant(features_of_arms(context))
         return self.linear.act(t, self.trained.network.units(self._x))
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         reward = feedback.reward if self.linear.noise is None else self.linear.noise.centred(feedback.reward, seen)
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
         models = self.linear.models

@@ -28,12 +28,11 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import full
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic._rewards import NoiseLevel
@@ -129,7 +128,7 @@ class NeuralUCB(NeuralPolicy):
         """Score of every arm, (K, B), from its prediction and how far this may be off."""
         return mean + width
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         reward = feedback.reward
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)

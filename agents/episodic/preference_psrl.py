@@ -25,11 +25,10 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
@@ -104,7 +103,7 @@ class PreferencePSRL:
         """Count where both have been, and learn from a vote."""
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """The same in replications that ``seen`` marks."""
         h = (t - 1) % (self._ends + 1)
         if h > 0:
@@ -149,7 +148,7 @@ class PreferencePSRL:
         in_time = self.first is None or t <= self.first * (self._ends + 1)
         return unsure & in_time & (self._stream.uniform(5 * t + 4) < self.share)
 
-    def _fit(self, open_: NDArray[np.bool_]) -> None:
+    def _fit(self, open_: BoolArray) -> None:
         """The most likely theta after all votes, by Newton's method, in replications that have a new one."""
         x, y, asked = (every[: self._n_votes] for every in (self._x, self._y, self._asked))
         for _ in range(STEPS):

@@ -15,9 +15,9 @@ import numpy as np
 from bandits.network import Messages
 from bandits.numerics.kernels import HUGE, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
-from ._phases import BoolArray, Phased
+from ._phases import Phased
 
 __all__ = ["Gossip"]
 

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.network import Design
-from bandits.protocol import IntArray
+from bandits.protocol import BoolArray, IntArray
 
 from .._checks import check_at_least
 
@@ -26,7 +25,7 @@ def peer_groups(design: Design, r: int) -> tuple[IntArray, list[str]]:
     return design.groups(min(r, most)), remarks
 
 
-def contacts_of(members: IntArray) -> NDArray[np.bool_]:
+def contacts_of(members: IntArray) -> BoolArray:
     """Whether the column's learner is in the row's group, shape (N, N)."""
-    knows: NDArray[np.bool_] = (members[:, :, None] == np.arange(len(members))).any(axis=1)
+    knows: BoolArray = (members[:, :, None] == np.arange(len(members))).any(axis=1)
     return knows

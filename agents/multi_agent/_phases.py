@@ -21,18 +21,16 @@ import math
 from abc import ABC, abstractmethod
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.network import Messages
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ._population import ActiveArms, required
 from ._sticky import Sticky, active_lists, miss_probability, sticky_size_of
 
 __all__ = ["Phased", "phase_end"]
 
-BoolArray = NDArray[np.bool_]
 
 NEVER = 2**40  # later than the last round of any horizon
 

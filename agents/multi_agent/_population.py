@@ -15,13 +15,12 @@ import math
 from typing import Any, TypeVar
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.kernels import HUGE, inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_positive
 from .._policy import Family
@@ -37,7 +36,6 @@ __all__ = [
     "reward_width",
 ]
 
-BoolArray = NDArray[np.bool_]
 T = TypeVar("T")
 
 

@@ -18,12 +18,12 @@ from typing import Any
 import numpy as np
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
-from ._population import BoolArray, required
+from ._population import required
 
 __all__ = ["Centralised"]
 

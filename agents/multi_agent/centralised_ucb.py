@@ -17,11 +17,10 @@ from collections.abc import Callable
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
@@ -75,7 +74,7 @@ class CentralisedUCB:
         if not self.stagger:
             self._absorb(self._bandit, self._action, feedback.reward)
 
-    def holds(self, arm: IntArray) -> NDArray[np.bool_]:
+    def holds(self, arm: IntArray) -> BoolArray:
         """Every learner may play every arm: shape (N, B)."""
         return np.ones(self._action.shape, dtype=np.bool_)
 

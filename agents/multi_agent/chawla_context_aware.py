@@ -27,11 +27,10 @@ import numpy as np
 
 from bandits.network import Messages
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._peers import contacts_of, peer_groups
-from ._phases import BoolArray
 from ._population import required
 from .chawla_context_unaware import ChawlaContextUnaware
 

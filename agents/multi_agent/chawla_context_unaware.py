@@ -26,10 +26,10 @@ import numpy as np
 from bandits.network import Messages
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._phases import BoolArray, Phased
+from ._phases import Phased
 
 __all__ = ["ChawlaContextUnaware"]
 

@@ -24,13 +24,12 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.network import Messages
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._gossip import Gossip
@@ -76,7 +75,7 @@ class GosineContextAware(Gossip):
         self._key = streams.agent.key
 
     @property
-    def contacts(self) -> NDArray[np.bool_]:
+    def contacts(self) -> BoolArray:
         """Who asks whom beside the gossip: the peers, shape (N, N)."""
         return contacts_of(self.members)
 
@@ -97,9 +96,9 @@ class GosineContextAware(Gossip):
         pick_one(self._key, t, self.members, messages.receiver, messages.arm, picked)
         self.take(picked, last - 1)
 
-    def _recommended(self, best: NDArray[np.bool_]) -> NDArray[np.bool_]:
+    def _recommended(self, best: BoolArray) -> BoolArray:
         """Of all bandits' best arms, those that a learner is in charge of."""
         size = (self.members >= 0).sum(axis=1, keepdims=True)
         in_charge = np.take_along_axis(self.members, np.arange(best.shape[1]) % size, axis=1)
-        share: NDArray[np.bool_] = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])
+        share: BoolArray = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])
         return share

@@ -30,13 +30,13 @@ import numpy as np
 
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
 from .._checks import check_positive, check_within
-from ._population import BoolArray, required
+from ._population import required
 from ._sticky import Sticky, active_lists, miss_probability
 
 __all__ = ["GossipWrapper"]

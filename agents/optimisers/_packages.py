@@ -5,8 +5,8 @@ from __future__ import annotations
 import importlib
 from typing import Any
 
-from bandits._text.installing import install_command
 from bandits.errors import UnsupportedProblem
+from bandits.text.installing import install_command
 
 __all__ = ["needed"]
 

@@ -15,18 +15,16 @@ from __future__ import annotations
 from functools import cache
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ..adversarial._adversarial import DrawnArm, add_estimate
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GraphLossEstimator", "dominating_set", "independence_number"]
 
-BoolArray = NDArray[np.bool_]
 
 _EXACT = 32  # arms up to which the search for an independent set is exhaustive
 

@@ -17,13 +17,12 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import full, zeros
 from bandits.numerics.kernels import HUGE, inverse_root, kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy, Tie
 
@@ -52,7 +51,7 @@ class SideInformation:
         self.sees = np.isfinite(self.sigma)
         self.precision = _precision(self.sigma)
         self.visible = np.asarray(self.sees.any(axis=0))
-        self.blind: NDArray[np.bool_] = self.visible & ~np.diag(self.sees)
+        self.blind: BoolArray = self.visible & ~np.diag(self.sees)
         self.best_observer: IntArray = self.precision.argmax(axis=0).astype(np.int64)
         self.cover = self._cover()
 
@@ -118,7 +117,7 @@ def absorb_arm(
 @kernel
 def absorb_seen(
     weights: FloatArray,
-    visible: NDArray[np.bool_],
+    visible: BoolArray,
     action: IntArray,
     seen: FloatArray,
     information: FloatArray,

@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import count_pulls
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.information_lp import Kind, WarmSimplex
 
 from .._checks import check_within
 from ._pooled import PooledPolicy
 
 __all__ = ["BoolArray", "ProgramPolicy"]
-
-BoolArray = NDArray[np.bool_]
 
 
 class ProgramPolicy(PooledPolicy):

@@ -26,10 +26,10 @@ import numpy as np
 
 from bandits.numerics.kernels import argmax, kernel, power, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._checks import check_within
-from ._program import BoolArray, ProgramPolicy
+from ._program import ProgramPolicy
 
 __all__ = ["TrackingPolicy"]
 

@@ -28,11 +28,10 @@ from __future__ import annotations
 
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive, check_within
-from ._program import BoolArray
 from ._tracking import TrackingPolicy
 from .wgs import seen_enough
 

@@ -36,11 +36,11 @@ import numpy as np
 
 from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic import thompson_gaussian
-from ._program import BoolArray, ProgramPolicy
+from ._program import ProgramPolicy
 
 __all__ = ["LPThompson"]
 

@@ -35,12 +35,11 @@ import numpy as np
 
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
 from ..stochastic.kl_ucb import common_budget
-from ._program import BoolArray
 from ._tracking import TrackingPolicy
 
 __all__ = ["LPTracking"]

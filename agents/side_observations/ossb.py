@@ -24,11 +24,11 @@ import numpy as np
 
 from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
-from ._program import BoolArray, ProgramPolicy
+from ._program import ProgramPolicy
 
 __all__ = ["OSSB"]
 

@@ -29,12 +29,11 @@ from __future__ import annotations
 import math
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least
@@ -51,7 +50,7 @@ def ask_observers(
     index: FloatArray,
     mean: FloatArray,
     width: FloatArray,
-    blind: NDArray[np.bool_],
+    blind: BoolArray,
     best_observer: IntArray,
     action: IntArray,
 ) -> None:

@@ -29,11 +29,10 @@ import math
 from typing import Any, Literal
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import count_pulls, kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive, known_horizon
@@ -50,7 +49,7 @@ def play_phase(
     mean: FloatArray,
     seen: FloatArray,
     pulls: IntArray,
-    left: NDArray[np.bool_],
+    left: BoolArray,
     phase: IntArray,
     action: IntArray,
 ) -> None:

@@ -20,11 +20,10 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .ucb_n import UCBN
@@ -33,7 +32,7 @@ __all__ = ["UCBMaxN"]
 
 
 @kernel
-def best_seen(mean: FloatArray, seen_by: NDArray[np.bool_], best_observer: IntArray, chosen: IntArray) -> IntArray:
+def best_seen(mean: FloatArray, seen_by: BoolArray, best_observer: IntArray, chosen: IntArray) -> IntArray:
     """Of the arms that each lane's arm sees, the one with the largest mean: seen_by (K, K) has a row for each seen."""
     action = np.empty_like(chosen)
     best = np.empty(chosen.size)

@@ -26,11 +26,10 @@ import numpy as np
 
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_positive
-from ._program import BoolArray
 from ._tracking import TrackingPolicy
 
 __all__ = ["WGS"]

@@ -14,13 +14,12 @@ from functools import cache, partial
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, argmax, inline, kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 
 from .._policy import ScorePolicy, Tie
 from ._rewards import need_unit_interval
@@ -85,7 +84,7 @@ def unplayed_first(index: FloatArray, pulls: FloatArray) -> int:
 
 @kernel
 def _largest_present(
-    index: FloatArray, pulls: FloatArray, absent: NDArray[np.bool_], action: IntArray, best: FloatArray
+    index: FloatArray, pulls: FloatArray, absent: BoolArray, action: IntArray, best: FloatArray
 ) -> None:
     """`unplayed_first`, `leave_out` and `argmax` in one pass: where arms stay absent, some stay unplayed for ever."""
     for b in range(action.size):

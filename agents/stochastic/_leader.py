@@ -19,12 +19,11 @@ from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, inline, lane_of, lean_kernel, unsigned
 from bandits.problem import GrowingArms
-from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from ._index import add_reward
 
@@ -100,7 +99,7 @@ class Leaders:
             problem.absent.subscribe(partial(self._admit, Known(*known)))
         return isinstance(problem.absent, GrowingArms)
 
-    def _admit(self, known: Known, absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
+    def _admit(self, known: Known, absent: BoolArray, added: BoolArray) -> None:
         for bound in (known.least, known.anchor):
             bound[absent] = _ABSENT
             bound[added] = _UNPLAYED

@@ -10,10 +10,9 @@ import math
 import warnings
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
-from bandits.protocol import FloatArray, Problem
+from bandits.protocol import BoolArray, FloatArray, Problem
 
 from .._checks import check_positive
 
@@ -154,13 +153,13 @@ class NoiseLevel:
             self.level = np.full(size, self.level)
             self.first, self.count, self.mean, self.squares = np.zeros((4, size))
 
-    def centred(self, reward: FloatArray, seen: NDArray[np.bool_]) -> FloatArray:
+    def centred(self, reward: FloatArray, seen: BoolArray) -> FloatArray:
         """Rewards less the first one of their replication, for models that expect 0 of what they do not know."""
         first = seen & (self.count == 0.0)
         self.first[first] = reward[first]
         return reward - self.first
 
-    def see(self, reward: FloatArray, seen: NDArray[np.bool_]) -> None:
+    def see(self, reward: FloatArray, seen: BoolArray) -> None:
         """Learn from one reward of each replication where ``seen`` is true: both are (B,)."""
         if isinstance(self.level, float):
             return

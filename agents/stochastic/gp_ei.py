@@ -18,12 +18,11 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._improvement import ImprovingPolicy, expected
@@ -61,6 +60,6 @@ class GPEI(ImprovingPolicy):
         add_widths(self.root, 1.0, width)
         write_improvements(width, self.tried, out)
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         super().update_some(t, action, feedback, seen)
         self.tried[action[seen], np.flatnonzero(seen)] = 1.0

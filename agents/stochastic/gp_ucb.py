@@ -33,14 +33,13 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full
 from bandits.numerics.correlations import positions_in_a_row, root_of_correlations
 from bandits.numerics.kernels import kernel, log, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._checks import check_at_least, check_within
@@ -52,7 +51,7 @@ __all__ = ["GPUCB", "GPThompson"]
 
 @kernel
 def absorb(
-    root: FloatArray, mean: FloatArray, noise: FloatArray, action: IntArray, reward: FloatArray, seen: NDArray[np.bool_]
+    root: FloatArray, mean: FloatArray, noise: FloatArray, action: IntArray, reward: FloatArray, seen: BoolArray
 ) -> None:
     """Potter's update of root (K, K, B) and mean (K, B), where ``seen`` (B,) is true.
 
@@ -192,7 +191,7 @@ class SmoothPolicy(ScorePolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         reward = feedback.reward
         if self.noise is not None:
             reward = self.noise.centred(reward, seen)

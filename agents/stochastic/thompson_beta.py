@@ -24,13 +24,12 @@ from functools import partial
 from typing import Any, Literal
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem, RoundKernels
+from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
 from ._index import check_prior
@@ -132,7 +131,7 @@ class ThompsonBeta:
         if isinstance(problem.absent, GrowingArms):
             problem.absent.subscribe(partial(self._admit, (a, b, a / (a + b), log_beta(a, b))))
 
-    def _admit(self, prior: tuple[float, ...], absent: NDArray[np.bool_], added: NDArray[np.bool_]) -> None:
+    def _admit(self, prior: tuple[float, ...], absent: BoolArray, added: BoolArray) -> None:
         for values, never, first in zip((*self.shapes, self.mean, self.log_norm), NEVER_WINS, prior, strict=True):
             values[absent] = never
             values[added] = first

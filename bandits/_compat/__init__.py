@@ -17,10 +17,9 @@ from importlib.util import find_spec
 from types import ModuleType
 from typing import Any
 
-from .moves import MOVED, current
+from .moves import MOVED as MOVED
+from .moves import current
 from .tables import ATTRIBUTES, CALLS, RENAMED, FormerCall
-
-__all__ = ["ATTRIBUTES", "CALLS", "MOVED", "RENAMED", "install", "located"]
 
 _MODULES = {f"bandits.{name}" for name in (*RENAMED, *CALLS, *ATTRIBUTES)}
 
@@ -94,7 +93,9 @@ def _add_names(module: ModuleType, short: str) -> None:
             value.__module__, value.__qualname__ = module.__name__, name  # where pickle finds it
         return value
 
-    vars(module).update(__getattr__=look_up, __all__=[*dict.fromkeys([*getattr(module, "__all__", ()), *renamed])])
+    # `from module import *` finds the former names only through __all__, which internal modules do not have
+    own = getattr(module, "__all__", [name for name in vars(module) if not name.startswith("_")])
+    vars(module).update(__getattr__=look_up, __all__=[*dict.fromkeys([*own, *renamed])])
 
 
 def _with_former_calls(function: Callable[..., Any], former: FormerCall) -> Any:

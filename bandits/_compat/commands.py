@@ -10,18 +10,18 @@ from typing import Annotated, Any, get_type_hints
 
 from typer import Argument, Option
 
-from .._text.numbers import for_json
-from .._text.tables import print_table
 from ..analysis.results.log import Log, load_regret
 from ..cli import COMMANDS, agent_names, experiments, run_end
 from ..cli.options import Changes, Display, Execution, TrialChanges, file, path
 from ..cli.runs import Stopping
 from ..cli.signatures import for_typer
-from ..io.plugins import load_plugin
+from ..io.plugins.files import load_plugin
 from ..runs import Run, start
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
+from ..text.numbers import for_json
+from ..text.tables import print_table
 
 _FIELDS = {
     name: hint

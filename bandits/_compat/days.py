@@ -11,8 +11,6 @@ import numpy as np
 from ..analysis.statistics.groups import Group
 from ..numerics.arrays import FloatArray, IntArray
 
-__all__ = ["Days", "days_of"]
-
 MOST_DRIFT = 0.05  # of a variant's share of the visitors from day to day
 
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-__all__ = ["MOVED", "current"]
-
 
 def _from(old: str, new: str, names: str = "", **renamed: str) -> dict[str, str]:
     """Moves out of one package into another: of modules that keep their names, and of renamed ones."""
@@ -33,7 +31,6 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     "live": "applications.serving",
     "lower_bounds": "theory.instance_bound",
     "searching": "applications.tuning",
-    "text": "_text",
     **_from("", "analysis", "plots report results statistics"),
     **_from("", "io", "plugins store tables"),
     **_from("agents", "agents", **_SETTINGS),
@@ -46,11 +43,13 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     },
     "neural.methods.diffusion.models.recipe_table": "experiments.diffusion.recipe_table",
     "neural.training.weights": "io.store.cache",
+    **_from("io.tables", "io.tables", _json="json_files", _encodings="text_encodings"),
+    "applications.ab_testing._warnings": "applications.ab_testing.caveats",
     "cli.neural_bench": "cli.benchmark.neural",
     "numerics.number_files": "io.tables.number_files",
     "runs.tuning": "applications.tuning.trials",
     "applications.ab_testing.days": "_compat.days",
-    **_from("applications.ab_testing", "applications._design", "columns layouts rows"),
+    **_from("applications.ab_testing", "applications.design", "columns layouts rows"),
     **_from("analysis.plots", "analysis.plots.trials", "gains pictures quality"),
     **_from("analysis.results", "analysis.results.trials", "claims", arms="variants"),
     **_from("analysis.results", "analysis.results.trials", trial_records="records", trial_summaries="summaries"),
@@ -68,5 +67,14 @@ def current(name: str) -> str:
     path = ""
     for part in name.split("."):
         path = f"{path}.{part}" if path else part
-        path = MOVED.get(path, path)
+        path = MOVED.get(path) or _without_underscore(path)
     return path
+
+
+def _without_underscore(path: str) -> str:
+    """Drop the underscore with which 0.3.0 began the names of the engine's internal modules."""
+    package, dot, module = path.rpartition(".")
+    keeps_it = path.partition(".")[0] in ("agents", "environments", "experiments", "_compat")
+    if keeps_it or module.startswith("__"):
+        return path
+    return package + dot + module.removeprefix("_")

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 from typing import Any
 
-from .._text.html import Html
-from .._text.numbers import number
 from ..analysis.report import document, page
 from ..analysis.results.identification import answer_tables, answering, answers
+from ..text.html import Html
+from ..text.numbers import number
 
 
 def apart(log: Any, summary: Any) -> Any:

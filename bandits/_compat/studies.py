@@ -10,8 +10,6 @@ from typing import Any
 
 import numpy as np
 
-from .._text.numbers import for_json
-from .._text.tables import print_parts
 from ..applications.ab_testing.planning import forecast_parts
 from ..applications.algorithm_selection import Situation, ranking_parts
 from ..applications.offline_evaluation import policies
@@ -24,6 +22,8 @@ from ..errors import BadParameter
 from ..numerics.arrays import FloatArray
 from ..scheduler.settings import Settings
 from ..simulation.specs import Spec, environment
+from ..text.numbers import for_json
+from ..text.tables import print_parts
 from ..theory.instance_bound import KINDS, InstanceBound
 from .commands import played, read_agents
 

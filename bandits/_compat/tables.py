@@ -6,9 +6,7 @@ this folder.
 
 from __future__ import annotations
 
-from .moves import MOVED
-
-__all__ = ["ATTRIBUTES", "CALLS", "MOVED", "RENAMED", "FormerCall"]
+from .moves import MOVED as MOVED  # 0.2.0 had it here
 
 
 def _in(module: str, names: str = "", **renamed: str) -> dict[str, str]:
@@ -79,6 +77,12 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "analysis.plots.files": _in("analysis.plots.files", save_answer="save_overview"),
     "analysis.plots.theory": _in("analysis.plots.theory", BOUND_DASHES="_DASHES"),
     "analysis.plots.trials": _in("analysis.plots.trials.steps", "draw_steps"),
+    "io.plugins": _in("io.plugins.files", "Plugin load_plugin plugins"),
+    "io.store.run_folder": _in("io.store.parts", "facts_of missing_ranges")
+    | _in("io.store.run_json", "SCHEMA_VERSION"),
+    "io.tables.text": _in("io.tables.text_encodings", "in_utf8"),
+    "applications.design.columns": _in("applications.design.names", "words_of"),
+    "applications.tuning.search": _in("applications.tuning.result", "luck"),
     "io.plugins.trust": _in("io.plugins.trust", seal="signature"),
     "analysis.report.page": _in("analysis.report.again", "again")
     | _in("analysis.report.document", "as_list document images section trouble")
@@ -89,7 +93,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "analysis.results.trials.claims": _in("analysis.results.trials.claims", Answer="Outcome", answers="outcomes_of"),
     "analysis.results.families": _in("analysis.results.families", Place="Point"),
     "analysis.results.identification": _in(".results", "apart"),
-    "analysis.results.tables": _in("_text.tables", "TextTable") | _in(".results", "as_text"),
+    "analysis.results.tables": _in("text.tables", "TextTable") | _in(".results", "as_text"),
     "runs.declarations": _in(".playing", "jobs_of"),
     "runs.verify": _in(".playing", "plays_alike"),
     "scheduler.backends": _in(".playing", "Backend PoolBackend SerialBackend")
@@ -107,7 +111,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "simulation.cell": _in("simulation.pairing", told="problem_for"),
     "simulation.wrappers.shuffled_arms": _in("simulation.wrappers.shuffled_arms", told_apart="why_not_shuffled"),
     "io.store.checksums": _in("io.store.checksums", seal="with_checksum", unseal="verified"),
-    "_text.comparisons": _in("_text.comparisons", answer_line="claim_line"),
+    "text.comparisons": _in("text.comparisons", answer_line="claim_line"),
     "scheduler.task_queue": _in("scheduler.task_queue", Agenda="TaskQueue"),
     "scheduler.isolated_call": _in("scheduler.isolated_call", Apart="IsolatedCall"),
     "simulation.validation": _in("simulation.validation", Referee="RoundValidator"),

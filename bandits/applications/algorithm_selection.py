@@ -11,15 +11,13 @@ from typing import Any
 
 import numpy as np
 
-from .._text.numbers import rate_text
-from .._text.tables import Parts, TextTable
-from .._text.wording import listed
 from ..analysis.results.log import Log
 from ..errors import BadParameter
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, environment
-
-__all__ = ["Situation", "ranking_parts", "verdict"]
+from ..text.numbers import rate_text
+from ..text.tables import Parts, TextTable
+from ..text.wording import listed
 
 ALGORITHMS = (  # as they come, and epsilon-greedy, which has no usual value, with two
     agent("thompson_beta"),

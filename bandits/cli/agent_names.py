@@ -5,15 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from .._text.labels import names_in
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import entries, find
-from ..simulation._values import read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, plain
-
-__all__ = ["choose_agents", "choose_trials", "read_agents"]
+from ..simulation.values import read_call
+from ..text.labels import names_in
 
 
 def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:

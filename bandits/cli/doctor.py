@@ -9,10 +9,8 @@ from importlib import import_module, metadata
 from importlib.util import find_spec
 from typing import Any
 
-from .._text.tables import print_table
 from ..scheduler.settings import Settings
-
-__all__ = ["check", "examine", "package", "print_checks"]
+from ..text.tables import print_table
 
 _PACKAGES = ("numpy", "scipy", "numba", "cvxpy", "ray", "pandas", "pyarrow", "matplotlib", "typer", "rich")
 _OPTIONAL = {"ray": "--backend ray needs it: pip install ray (there is none for Intel Macs or Python 3.15)"}
@@ -62,8 +60,8 @@ def _kernels() -> dict[str, Any]:
         drawn = float(Streams(0, 2).agent.uniform(1)[0])
     except Exception as error:  # whatever keeps compiled code from running is what the user came to learn
         return check("compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite")
-    from ..numerics._numba_internals import lost
     from ..numerics.kernel_cache import cache_folder, why_not_kept
+    from ..numerics.numba_internals import lost
 
     if lost:
         state = f"work, but more slowly: this numba does not allow {', '.join(sorted(lost))}"

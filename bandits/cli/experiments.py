@@ -8,19 +8,17 @@ from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any, NoReturn
 
-from .._text.labels import names_in, split
 from ..errors import BadParameter, UsageError
-from ..io.plugins import load_plugin
+from ..io.plugins.files import load_plugin
 from ..neural.experiment import NeuralExperiment
 from ..registry import find, lookup, registered
 from ..scheduler.settings import Settings
-from ..simulation._study_file import REPLICATIONS, read_spec, read_study
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
+from ..simulation.study_file import REPLICATIONS, read_spec, read_study
+from ..text.labels import names_in, split
 from .agent_names import choose_agents, choose_trials, read_agents
 from .options import Changes, TrialChanges
-
-__all__ = ["adjust", "find_experiment", "parse_assignment", "refuse_for_neural", "with_changes"]
 
 
 def from_options(changes: Changes) -> tuple[Experiment, Changes]:

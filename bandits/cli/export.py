@@ -11,20 +11,19 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from .._text._csv_cells import csv_cell
-from .._text.numbers import number
 from ..analysis.results import pairs, summaries
 from ..analysis.results.log import Log
 from ..analysis.results.trials import summaries as trial_summaries
 from ..analysis.statistics.comparison import LARGER_IS_BETTER
 from ..errors import BadParameter, RunFolderError, did_you_mean
+from ..text.csv_cells import csv_cell
+from ..text.numbers import number
 
 if TYPE_CHECKING:
     import pandas as pd
 
     from ..analysis.results.trial_log import NeuralLog
 
-__all__ = ["FORMATS", "NEURAL_TABLES", "TABLES", "as_csv", "as_latex", "latex_text", "write_table"]
 
 FORMATS = ("csv", "parquet", "latex")
 ENDINGS = {".parquet": "parquet", ".tex": "latex"}

@@ -9,16 +9,14 @@ from typing import TYPE_CHECKING, Annotated, get_args
 
 from typer import Argument, Exit, Option
 
-from .._text.labels import names_in
-from .._text.tables import print_table
-from .._text.terminal import print_json, say
 from ..errors import BadParameter, UnknownName, did_you_mean
+from ..text.labels import names_in
+from ..text.tables import print_table
+from ..text.terminal import print_json, say
 from .options import AsJson, Device, Plugins
 
 if TYPE_CHECKING:
     from ..registry import Entry
-
-__all__ = ["bench", "doctor", "list_"]
 
 
 def list_(
@@ -35,7 +33,7 @@ def list_(
     Example: bandits list agents knapsack
     """
     from ..registry import Kind, entries, find
-    from ._catalogue import by_setting, matching
+    from .catalogue import by_setting, matching
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what != "all" and what not in kinds:
@@ -83,7 +81,7 @@ def _explain(entry: Entry, as_json: bool) -> None:
 
 
 def _record(entry: Entry) -> dict[str, str]:
-    from ._catalogue import setting_of
+    from .catalogue import setting_of
 
     return {"name": entry.name, "summary": entry.summary, "source": entry.source, "setting": setting_of(entry)}
 

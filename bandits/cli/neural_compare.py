@@ -5,18 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from .._text.numbers import with_error
-from .._text.tables import print_table
-from .._text.terminal import say
-from .._text.wording import count
-from ..analysis.results.trials._search import ranking, ranking_table, selection_note, winner_lines
 from ..analysis.results.trials.claims import in_one_sentence, outcomes_of
+from ..analysis.results.trials.search import ranking, ranking_table, selection_note, winner_lines
 from ..analysis.statistics.comparison import Comparison, reference_of
+from ..text.numbers import with_error
+from ..text.tables import print_table
+from ..text.terminal import say
+from ..text.wording import count
 
 if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
-
-__all__ = ["print_claim", "print_separated"]
 
 
 def print_search(opened: NeuralLog, most: int | None = None) -> None:

@@ -7,11 +7,9 @@ import shutil
 import subprocess
 from typing import Any
 
-from .._text.installing import install_command
-from ..neural.devices import gpu_count, has_torch
+from ..scheduler.gpus import gpu_count, has_torch
+from ..text.installing import install_command
 from .doctor import check, package
-
-__all__ = ["neural_checks", "room"]
 
 _PACKAGES = ("torch", "safetensors", "diffusers", "transformers")
 _GIB = 2**30

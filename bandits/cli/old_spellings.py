@@ -6,8 +6,6 @@ from typing import Any
 
 from typer.core import TyperCommand
 
-__all__ = ["OLD_FLAGS", "Command"]
-
 OLD_FLAGS = {  # command and flag: the flag that the help shows, and what stands before its value
     ("run", "--only"): ("--agents", ""),
     ("run", "--agent"): ("--agents", "+"),

@@ -20,25 +20,6 @@ if TYPE_CHECKING:
     from ..scheduler.progress import Progress
     from ..scheduler.settings import Settings
 
-__all__ = [
-    "AsJson",
-    "Backend",
-    "Batch",
-    "Changes",
-    "Device",
-    "Display",
-    "Execution",
-    "NewRun",
-    "Plugins",
-    "Quiet",
-    "RunPath",
-    "Seed",
-    "TrialChanges",
-    "Workers",
-    "file",
-    "path",
-]
-
 
 def path(text: str) -> str:
     """A path or URI as typed; ~ is the home folder, also where the shell has left it, as in ``--out=~/run``."""
@@ -54,7 +35,7 @@ def file(text: str) -> Path:
 
 def _load_plugins(files: list[Path]) -> list[Path]:
     for plugin in files:
-        from ..io.plugins import load_plugin
+        from ..io.plugins.files import load_plugin
 
         load_plugin(plugin)
     return files

@@ -8,16 +8,15 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from typer import Argument, Option
 
-from .._text.labels import names_in
-from .._text.terminal import hand_over, print_json, remark, say
 from ..errors import BadParameter, NotLogged
+from ..text.labels import names_in
+from ..text.terminal import hand_over, print_json, remark, say
 from .options import AsJson, RunPath, file, path
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
     from ..analysis.results.trial_log import NeuralLog
 
-__all__ = ["compare", "export", "plot", "report", "show", "watch"]
 
 RunPaths = Annotated[list[str], Argument(metavar="RUN...", parser=path, help="Run folders, paths, URIs or patterns.")]
 Column = Annotated[

@@ -10,14 +10,12 @@ from typing import Any
 
 import typer
 
-from .._text.terminal import print_json, remark, say
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
 from ..runs import Run
 from ..simulation.cell import LeftOut, left_out_lines
+from ..text.terminal import print_json, remark, say
 from .options import Display
-
-__all__ = ["conclude", "say_left_out"]
 
 
 def say_left_out(finished: Run) -> None:

@@ -10,16 +10,14 @@ from typing import TYPE_CHECKING, Annotated
 
 from typer import Argument, Exit, Option
 
-from .._text.terminal import print_json, remark, say
-from .._text.wording import count, duration, file_size
 from ..errors import BadParameter
+from ..text.terminal import print_json, remark, say
+from ..text.wording import count, duration, file_size
 from .options import AsJson, Batch, Changes, Device, Display, Execution, NewRun, Plugins, RunPath, path
 
 if TYPE_CHECKING:
     from ..scheduler.declaration import Declaration
     from ..scheduler.settings import Settings
-
-__all__ = ["merge", "resume", "run", "verify"]
 
 
 @dataclass(frozen=True)
@@ -182,7 +180,7 @@ def resume(
     progress = partial(display.progress, declared)
     stopping.check(declared)
     if "space" in facts.get("tuned", {}):
-        from ._tune_trials import resume_search
+        from .tune_trials import resume_search
 
         if replications is not None or moved.paths():
             raise BadParameter(

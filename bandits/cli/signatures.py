@@ -12,8 +12,6 @@ from typer.models import OptionInfo
 
 from .typed_numbers import whole_number
 
-__all__ = ["for_typer"]
-
 
 def for_typer(command: Callable[..., None]) -> Callable[..., None]:
     """The same command with an option for each field of the dataclasses among its parameters."""

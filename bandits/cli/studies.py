@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from typer import Argument, Option
 
-from .._text.numbers import for_json
-from .._text.tables import Parts, print_parts
-from .._text.terminal import hand_over, remark, say
-from .._text.wording import count
 from ..errors import BadParameter, RunFolderError
+from ..text.numbers import for_json
+from ..text.tables import Parts, print_parts
+from ..text.terminal import hand_over, remark, say
+from ..text.wording import count
 from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
 from .typed_numbers import read_means, read_rates, read_sigma, share
 
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from ..simulation.experiment import Experiment
     from ..simulation.specs import Spec
 
-__all__ = ["abtest", "bound", "choose", "clicks", "failures", "predict"]
 
 Decimal = Annotated[
     Literal[",", "."] | None,
@@ -248,7 +247,7 @@ def clicks(
 
     Example: bandits clicks clicks.csv --action article --reward click --propensity p
     """
-    from ..applications._design.questions import Reading
+    from ..applications.design.questions import Reading
     from ..applications.offline_evaluation.study import ClickStudy
 
     study = ClickStudy(

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any
 
 from rich.text import Text
 
-from .._text.comparisons import sequential_note
-from .._text.labels import tell_apart, wrapped
-from .._text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
-from .._text.tables import print_parts, print_table
-from .._text.terminal import say
-from .._text.wording import count, one_line
 from ..analysis.results.log import Log
 from ..analysis.results.tables import leading_tables, pivot_tables, tables_and_notes
 from ..analysis.results.trials.summaries import ranked
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
+from ..text.comparisons import sequential_note
+from ..text.labels import tell_apart, wrapped
+from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
+from ..text.tables import print_parts, print_table
+from ..text.terminal import say
+from ..text.wording import count, one_line
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -29,17 +29,6 @@ WIDTH = 110  # letters in a line of a table of trials
 MOST_ROWS = 20  # printed of an environment with many agents
 MOST_PAIRS = 10  # an environment with more has only the pairs of its best agent printed
 MOST_METRICS = 8  # a run with more, over all its tasks, has only the most telling printed
-
-__all__ = [
-    "print_comparisons",
-    "print_finding",
-    "print_judged",
-    "print_metrics",
-    "print_pivot",
-    "print_summary",
-    "print_table",
-    "print_verdicts",
-]
 
 
 def print_summary(opened: Log | NeuralLog, summary: Any, column: str | None = None, at: int | None = None) -> None:

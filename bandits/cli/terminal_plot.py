@@ -7,10 +7,8 @@ from collections.abc import Mapping
 import numpy as np
 from rich.text import Text
 
-from .._text.numbers import number
 from ..numerics.arrays import FloatArray, IntArray
-
-__all__ = ["COLOURS", "plot"]
+from ..text.numbers import number
 
 COLOURS = ["bright_blue", "bright_red", "green", "magenta", "yellow", "cyan", "white", "bright_magenta", "bright_green"]
 _DOTS = np.array([[0x01, 0x08], [0x02, 0x10], [0x04, 0x20], [0x40, 0x80]])  # Unicode's Braille patterns, row by column

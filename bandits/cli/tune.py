@@ -10,15 +10,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 
 from typer import Argument, Option
 
-from .._text.terminal import print_json, remark, say
 from ..errors import BadParameter, BanditsError, did_you_mean
+from ..text.terminal import print_json, remark, say
 from .options import Batch, Display, Execution, NewRun, Plugins, TrialChanges, path
 
 if TYPE_CHECKING:
-    from ..applications.tuning.search import SearchResult, Try
+    from ..applications.tuning.result import SearchResult, Try
     from ..simulation.specs import Spec
 
-__all__ = ["tune"]
 
 TOP = 5  # settings in the table
 
@@ -93,7 +92,7 @@ def tune(
         return
     if items is not None:
         raise BadParameter("--items works only with a command that has {item}, or a function that takes item")
-    from ._tune_trials import tune_experiment
+    from .tune_trials import tune_experiment
 
     if metric is None or goal is not None:
         raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
@@ -122,13 +121,13 @@ def _search(
     items: str | None,
 ) -> None:
     """Search the settings of a command or a function, and print what came out."""
-    from ..applications.tuning._folder import is_of_first_format
-    from ..applications.tuning._items import lines_in
-    from ..applications.tuning._process import as_typed
     from ..applications.tuning.command import Command
+    from ..applications.tuning.folder import is_of_first_format
+    from ..applications.tuning.items import lines_in
+    from ..applications.tuning.process import as_typed
     from ..applications.tuning.search import goal_of, search
     from ..scheduler.processes import terminate_as_interrupt
-    from ._search_space import search_space
+    from .search_space import search_space
 
     timeout = execution.settings().task_timeout
     at_once = execution.workers or 1
@@ -177,8 +176,8 @@ def _search(
 
 def _function(target: str, timeout: float | None) -> Any:
     """The function that ``train.py:loss`` names; with a time limit, in a process of its own."""
-    from ..applications.tuning._isolated_function import IsolatedFunction
-    from ..io.plugins import load_plugin
+    from ..applications.tuning.isolated_function import IsolatedFunction
+    from ..io.plugins.files import load_plugin
 
     file, _, name = target.rpartition(":")
     module = load_plugin(file)

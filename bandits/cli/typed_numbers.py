@@ -14,8 +14,6 @@ from typing import Any, cast
 
 from ..errors import BadParameter, UsageError
 
-__all__ = ["read_means", "read_rates", "read_sigma", "share", "whole_number"]
-
 PLAIN = re.compile(r"[+-]?(\d+|\d{1,3}([,_ ]\d{3})+)")
 POWER = re.compile(r"(\d+)(?:\.(\d+))?[eE]\+?(\d{1,2})")
 
@@ -101,7 +99,7 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
 
 def _read_rows(option: str, text: str, size: int | None = None) -> list[list[float | None]]:
     """Rows from a file, None for an empty cell, or from the text itself: numbers are never taken for a file's name."""
-    from ..io.tables._matrices import names_file, read_matrix
+    from ..io.tables.matrices import names_file, read_matrix
 
     try:
         if not names_file(text) and "/" not in text:

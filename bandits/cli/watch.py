@@ -16,17 +16,15 @@ from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from .._text.numbers import number
-from .._text.terminal import rich_line, say
-from .._text.wording import count
 from ..analysis.plots.heights import height_of
 from ..analysis.results.cells import CellInfo, by_environment
 from ..analysis.results.log import Curve, Log, load_regret
 from ..errors import UsageError
+from ..text.numbers import number
+from ..text.terminal import rich_line, say
+from ..text.wording import count
 from .tables import print_summary
 from .terminal_plot import COLOURS, plot
-
-__all__ = ["Look", "look", "render", "watch"]
 
 _STILL_S = 10.0  # seconds without news after which it is asked whether anybody plays
 

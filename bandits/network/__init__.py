@@ -15,9 +15,9 @@ All draws come from the network stream and depend only on (seed, replication, ro
 the same round, they ask the same partners, and lose the same messages.
 """
 
-from ._design import Design
-from ._messages import Arrays, Messages
-from ._mixing import Mixer
-from ._network import Network
+from .design import Design
+from .messages import Arrays, Messages
+from .mixing import Mixer
+from .network import Network
 
 __all__ = ["Arrays", "Design", "Messages", "Mixer", "Network"]

@@ -1,6 +1,6 @@
 """Neural adapter: runs torch, diffusers and PEFT models on the engine's scheduler, as batches of seeds on a GPU share.
 
-Nothing here is imported by ``import bandits``: it needs the extra ``neural``, see `bandits._text.installing`.
+Nothing here is imported by ``import bandits``: it needs the extra ``neural``, see `bandits.text.installing`.
 Declarations and jobs (`experiment`, `trial_cells`, `trial_job`) do without torch until a job runs.
 """
 

@@ -12,10 +12,8 @@ import torch
 from torch import Tensor, nn
 
 from ..errors import PlayError
-from ._snapshot import Snapshot
 from .randomness import randomness_kept
-
-__all__ = ["ModelCache", "forget_models", "holds_models", "models_on", "size_of"]
+from .snapshot import Snapshot
 
 T = TypeVar("T")
 

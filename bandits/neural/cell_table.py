@@ -11,8 +11,6 @@ import pyarrow as pa
 from ..analysis.results.trials.variants import LISTS
 from .trial_cells import TrainingCell, TrialCell, properties_of
 
-__all__ = ["describe"]
-
 _CELLS = pa.schema(
     [
         ("cell", pa.string()),

@@ -23,12 +23,10 @@ from ..io.plugins.files import plugins
 from ..io.plugins.user_code import user_code
 from ..io.store.cache import cache_folder, write_whole
 from ..registry import lookup
-from ._early_stopping import Until
 from .devices import describe
+from .early_stopping import Until
 from .randomness import put_back, states
 from .trial_cells import TrialCell
-
-__all__ = ["EVERY_S", "Checkpoint"]
 
 EVERY_S = 10.0  # no checkpoint is written sooner after another
 _SHARE = 0.05  # of the time that checkpoints may take

@@ -16,25 +16,6 @@ from .errors import AdapterError, RangeError, ShapeError
 if TYPE_CHECKING:
     from torch import Tensor
 
-__all__ = [
-    "HUGE",
-    "at_least",
-    "choice",
-    "finite",
-    "is_whole",
-    "not_negative",
-    "positive",
-    "probability",
-    "rank",
-    "real",
-    "same_batch",
-    "seed",
-    "share",
-    "text",
-    "whole",
-    "yes_or_no",
-]
-
 
 HUGE = 1e6  # of weights and noise, where data are of size 1: squares of more leave single precision
 _MOST = 2**31 - 1

@@ -22,21 +22,6 @@ from typing import Any
 
 from ..errors import BadParameter, PlayError
 
-__all__ = [
-    "AdapterError",
-    "ConstraintError",
-    "FeatureError",
-    "InfeasibleError",
-    "NumericalError",
-    "OperatorError",
-    "ProjectionError",
-    "RangeError",
-    "ScheduleError",
-    "ShapeError",
-    "TokenError",
-    "WeightsNotFound",
-]
-
 
 class ShapeError(BadParameter):
     """A tensor has the wrong shape."""

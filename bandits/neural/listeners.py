@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from ..numerics.arrays import FloatArray
     from .batch import Batch
 
-__all__ = ["Listeners"]
-
 
 class Listeners:
     """Calls every registered listener. One that raises an error is disabled, and the run continues.

@@ -14,8 +14,6 @@ import numpy as np
 import torch
 from torch import Tensor
 
-__all__ = ["Noise"]
-
 
 class Noise:
     """One random stream per sample.

@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
     from ..analysis.results.trial_log import NeuralLog
 
-__all__ = ["judge_pictures", "kid_parts"]
 
 MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensors of the trials, in this order
 FEWEST = 3  # images: without one of them, two must be left

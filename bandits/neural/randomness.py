@@ -14,8 +14,6 @@ import numpy as np
 import torch
 from torch import Tensor
 
-__all__ = ["put_back", "randomness_kept", "seed_everything", "states"]
-
 
 def seed_everything(seed: int) -> None:
     """Seed the global generators of torch (on all devices), NumPy and Python with a number below 2^64."""

@@ -7,12 +7,10 @@ from contextlib import suppress
 
 from ..errors import BadParameter, UsageError
 from ..scheduler.settings import Settings
-from ..simulation._values import short
+from ..simulation.values import short
 from .devices import device_for
 from .experiment import NeuralExperiment
 from .trial_cells import TrialCell
-
-__all__ = ["sized"]
 
 _MOST_NAMED = 4  # parameters in the line
 

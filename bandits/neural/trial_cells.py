@@ -15,8 +15,6 @@ from ..simulation.specs import Spec, key_of, written
 from . import NOISE_VERSION, checks
 from .training.declared import changed
 
-__all__ = ["Training", "TrainingCell", "TrialCell", "properties_of"]
-
 
 @dataclass(frozen=True)
 class Training:

@@ -21,14 +21,13 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import BanditsError, PlayError, in_one_line
-from ..io.store.parts import encode
-from ..io.store.run_folder import facts_of
+from ..io.store.parts import encode, facts_of
 from ..scheduler.calls import collected_warnings
-from ..scheduler.jobs import Estimate, Job, Output
-from ..scheduler.replay import Replayed, compare_rows
-from ._batch_tables import rows_of, set_large_folders_aside, tensors_of
-from ._early_stopping import Stopped, Until
+from ..scheduler.jobs import Estimate, Job, Output, Replayed
+from ..scheduler.replay import compare_rows
+from .batch_tables import rows_of, set_large_folders_aside, tensors_of
 from .devices import computing, describe, deterministic, torch_device
+from .early_stopping import Stopped, Until
 from .listeners import Listeners
 from .trial_cells import TrialCell
 
@@ -36,7 +35,6 @@ if TYPE_CHECKING:
     from ..numerics.arrays import FloatArray
     from .batch import Batch
 
-__all__ = ["AT_ONCE", "TOLERANCE", "TrialJob"]
 
 AT_ONCE = 64  # replications per batch of a trial that declares none
 TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch

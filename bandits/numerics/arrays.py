@@ -14,8 +14,7 @@ from numpy.typing import DTypeLike, NDArray
 
 from .memory import memory_left
 
-__all__ = ["FloatArray", "IntArray", "empty", "full", "zeros"]
-
+BoolArray = NDArray[np.bool_]
 FloatArray = NDArray[np.float64]
 IntArray = NDArray[np.int64]
 

@@ -16,8 +16,6 @@ import numpy as np
 from .arrays import FloatArray, IntArray
 from .kernels import exp, inline, kernel, log
 
-__all__ = ["binomials", "chance_best"]
-
 
 @inline
 def log_gamma(x: float) -> float:

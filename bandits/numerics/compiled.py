@@ -11,9 +11,7 @@ from collections.abc import Callable
 from functools import cache, cached_property, partial, update_wrapper
 from typing import Any
 
-from ._numba_internals import known_options, optional
-
-__all__ = ["Compiled"]
+from .numba_internals import known_options, optional
 
 
 class Compiled(partial[Any]):
@@ -94,7 +92,7 @@ def _register_type() -> None:
     """Tell numba, through its public interface, to see a `Compiled` as its dispatcher, and what vectors are."""
     from numba.extending import typeof_impl
 
-    from . import _vector_code  # noqa: F401 - it registers
+    from . import vector_code  # noqa: F401 - it registers
 
     typeof_impl.register(Compiled, lambda function, context: typeof_impl(function._for_kernels, context))
 

@@ -13,8 +13,6 @@ import numpy as np
 from .arrays import FloatArray
 from .kernels import exp, kernel
 
-__all__ = ["correlated", "positions_in_a_row", "root_of_correlations"]
-
 _NUGGET = 1e-8  # what arms do not share, so that those at one position can be factorised
 
 

@@ -30,10 +30,8 @@ import numba
 import numpy as np
 from numba import types
 
-from ._compile_notice import notice
-from ._numba_internals import optional
-
-__all__ = ["KernelCache", "cache_folder", "fingerprint", "why_not_kept"]
+from .compile_notice import notice
+from .numba_internals import optional
 
 # numba reads settings from the current folder, which may be anybody's, and one of them says where compiled code lies
 with optional("ignoring the settings in the current folder"):

@@ -19,8 +19,6 @@ import numpy as np
 
 from .arrays import FloatArray, IntArray
 
-__all__ = ["chances", "leverages", "pivotal", "polynomials", "tree_order", "volume"]
-
 Order = Literal["widest", "in_turn"]
 
 

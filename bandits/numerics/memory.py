@@ -7,9 +7,7 @@ import os
 import sys
 from pathlib import Path
 
-from ._quotas import memory_quota
-
-__all__ = ["memory", "memory_left"]
+from .quotas import memory_quota
 
 
 def memory() -> float:

@@ -6,8 +6,6 @@ import numpy as np
 
 from .arrays import FloatArray, IntArray
 
-__all__ = ["nearest"]
-
 _ROWS = 256  # whose distances to all others are computed at once
 
 

@@ -26,23 +26,6 @@ from numpy import float64, int64, uint64
 
 from .kernels import exp, inline, log, polynomial
 
-__all__ = [
-    "Key",
-    "beta_at",
-    "block",
-    "box_muller",
-    "choose",
-    "gamma_at",
-    "normal_pair",
-    "nth_of_all",
-    "permute",
-    "philox4x32",
-    "uniform_at",
-    "uniform_of_round",
-    "uniform_pair",
-    "unit",
-]
-
 # Kinds, the upper byte of the last counter word. Numbers are part of the reproducibility contract: never renumber.
 UNIFORM_SERIES = 1
 UNIFORM_TABLE = 2

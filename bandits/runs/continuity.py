@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from ..errors import PlayError, RunFolderError
-from ..io.store.run_folder import Part, RunFolder, missing_ranges
+from ..io.store.parts import Part, missing_ranges
+from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
@@ -18,8 +19,6 @@ from ..simulation.specs import Spec
 from ..version import __version__
 from .declarations import Planned, begun_by
 from .provenance import plays_on
-
-__all__ = ["Continued", "changed", "continued", "lacking"]
 
 
 class Continued(NamedTuple):

@@ -10,7 +10,6 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-from .._text.wording import file_size
 from ..analysis.results.grouping import grouped
 from ..errors import UsageError
 from ..scheduler.backends import choose_backend
@@ -22,9 +21,8 @@ from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..scheduler.task_queue import cut, task_seconds
 from ..simulation.cell import Cell
+from ..text.wording import file_size
 from .declarations import planned
-
-__all__ = ["Costs", "check_room", "predict"]
 
 MOST_MEASURED = 100  # cells; of more, some of each agent and environment stand for the others
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one

@@ -20,11 +20,9 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
-from ..simulation._classes import former_versions
+from ..simulation.classes import former_versions
 from ..simulation.specs import Spec, SpecKind
 from ..version import __version__
-
-__all__ = ["Planned", "begun_by", "planned", "read_declaration", "reopen"]
 
 
 @dataclass(frozen=True)

@@ -15,8 +15,6 @@ from ..simulation.job import SimulationJob
 from ..simulation.specs import Spec
 from .progress_line import progress_line
 
-__all__ = ["play_here", "simulate"]
-
 MOST_ROWS = 100_000_000  # of a log in memory: some gigabytes
 
 

@@ -23,8 +23,6 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
 from ..simulation.specs import key_of
 
-__all__ = ["Merged", "merge"]
-
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary"}
 _BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
 

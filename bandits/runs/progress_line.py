@@ -8,10 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 
-from .._text.html import html
-from .._text.wording import one_line
-
-__all__ = ["progress_line"]
+from ..text.html import html
+from ..text.wording import one_line
 
 SOON_S = 0.5  # who waits for less needs no bar
 PAUSE_S = 0.1

@@ -20,13 +20,11 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any
 
-from ..io.plugins import plugins
+from ..io.plugins.files import plugins
 from ..io.plugins.sources import engine_digest
 from ..io.plugins.trust import signature
 from ..io.plugins.user_code import definitions
 from ..version import __version__
-
-__all__ = ["code_states", "commit", "machine", "plays_on", "plugin_facts", "versions"]
 
 UNKNOWN = "unknown"  # the state of code that lies in no file
 _LIBRARIES = ("numpy", "scipy", "numba", "pyarrow", "pandas", "ray", "cma", "optuna", "pypop7")  # where installed

@@ -16,7 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from ..errors import BanditsError, RunFolderError, StoreError
-from ..io.store.run_folder import SCHEMA_VERSION, RunFolder, missing_ranges, warn_of_failures
+from ..io.store.parts import missing_ranges
+from ..io.store.run_folder import RunFolder, warn_of_failures
+from ..io.store.run_json import SCHEMA_VERSION
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
@@ -27,13 +29,11 @@ from ..scheduler.settings import Settings
 from ..simulation.cell import left_out_lines
 from ..simulation.specs import alike
 from ..version import __version__
-from ._restart import is_restart
 from .continuity import changed, continued, lacking
 from .costs import check_room
 from .declarations import planned, read_declaration, reopen
 from .provenance import code_states, commit, machine, plugin_facts, versions
-
-__all__ = ["Run", "extend", "resume", "start"]
+from .restart import is_restart
 
 _log = logging.getLogger(__name__)
 

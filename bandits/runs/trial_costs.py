@@ -14,8 +14,6 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress
 
-__all__ = ["measure_trials"]
-
 
 def measure_trials(
     jobs: Sequence[Job], apart: IsolatedCall, progress: Progress

@@ -17,7 +17,6 @@ from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from .._text.wording import count
 from ..analysis.results.cells import CellInfo
 from ..analysis.results.log import load_regret
 from ..analysis.results.pairs import pair_differences
@@ -30,6 +29,7 @@ from ..protocol import Traits
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
+from ..text.wording import count
 from .declarations import reopen
 from .run import Run, resume, start
 

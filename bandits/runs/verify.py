@@ -10,7 +10,8 @@ import numpy as np
 
 from ..analysis.results.cells import contradictions
 from ..errors import PlayError, RunFolderError
-from ..io.store.run_folder import Part, RunFolder
+from ..io.store.parts import Part
+from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Job, Replayed
 from ..scheduler.settings import Settings
@@ -18,8 +19,6 @@ from ..version import __version__
 from .continuity import continued
 from .declarations import begun_by, planned, reopen
 from .provenance import plays_on
-
-__all__ = ["Finding", "verify"]
 
 
 @dataclass(frozen=True)

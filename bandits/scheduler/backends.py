@@ -12,8 +12,8 @@ from contextlib import closing, nullcontext
 from dataclasses import replace
 from multiprocessing.connection import wait
 
-from .._text.wording import duration
 from ..io.plugins.user_code import UserCode, user_code
+from ..text.wording import duration
 from .gpus import slots_of
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
@@ -21,8 +21,6 @@ from .settings import Settings
 from .task_queue import TaskQueue
 from .tasks import Result, Task
 from .worker import IdleWorkers, Worker, WorkerEnded
-
-__all__ = ["RayBackend", "Task", "choose_backend", "run_tasks"]
 
 _log = logging.getLogger(__name__)
 

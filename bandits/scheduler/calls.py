@@ -12,8 +12,6 @@ from typing import Any, NamedTuple
 from ..errors import PlayError, in_one_line
 from ..io.plugins.user_code import UserCode
 
-__all__ = ["Call", "Returned", "collected_warnings"]
-
 
 class Returned(NamedTuple):
     """The reply to a `Call`: a value or an error, and warnings."""

@@ -14,8 +14,6 @@ from .settings import Settings
 if TYPE_CHECKING:
     import pyarrow as pa
 
-__all__ = ["Declaration"]
-
 
 class Declaration(Protocol):
     """A declared experiment, frozen."""

@@ -6,8 +6,6 @@ import importlib.util
 import math
 import os
 
-__all__ = ["gpu_count", "has_torch", "is_share", "processes_per_gpu", "slots_of", "visible_gpus"]
-
 
 def has_torch() -> bool:
     """Whether torch is installed; it is not imported."""

@@ -16,8 +16,6 @@ from .calls import Call
 from .progress import Progress, SilentProgress
 from .worker import Worker, WorkerEnded
 
-__all__ = ["IsolatedCall"]
-
 PATIENCE_S = 60.0  # after which a message names the slow call
 
 

@@ -10,8 +10,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 if TYPE_CHECKING:
     import pyarrow as pa
 
-__all__ = ["AnyCell", "Estimate", "Job", "Output", "Replayed"]
-
 
 class Job(ABC):
     """The work of one cell: a simulation, a trial, or the training of a model.

@@ -14,15 +14,6 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from multiprocessing import forkserver, resource_tracker, util
 from typing import Any
 
-__all__ = [
-    "PRELOADED",
-    "held_back",
-    "prepare_processes",
-    "start_process",
-    "stop_workers_here",
-    "terminate_as_interrupt",
-]
-
 PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
 UNGUARDED_SCRIPT = 78  # exit status of `stop_workers_here`
 

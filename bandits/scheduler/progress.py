@@ -7,10 +7,8 @@ import time
 from dataclasses import dataclass
 from typing import Any, Protocol, TextIO
 
-from .._text import wording
-from .._text.terminal import rich_line, say
-
-__all__ = ["PlainProgress", "Progress", "RichProgress", "bars_on_terminal", "make_progress"]
+from ..text import wording
+from ..text.terminal import rich_line, say
 
 
 class Progress(Protocol):

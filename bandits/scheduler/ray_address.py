@@ -13,8 +13,6 @@ from pathlib import Path
 
 from ..errors import UsageError
 
-__all__ = ["NoRayHere", "auto_address", "check_address", "need_ray", "use_token", "why_unreachable"]
-
 _TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps it
 _TOKEN_VARIABLES = {"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH", "RAY_ENABLE_K8S_TOKEN_AUTH"}  # its other sources
 _START_ONE = "start one with 'RAY_AUTH_MODE=token ray start --head', or give HOST:PORT"

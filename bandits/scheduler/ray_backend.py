@@ -24,7 +24,7 @@ from pathlib import Path
 from pickle import PickleBuffer
 from typing import Any, cast
 
-from .._checkout import CHECKOUT
+from ..checkout import CHECKOUT
 from ..errors import BackendLost, UsageError
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..version import __version__
@@ -32,8 +32,6 @@ from .processes import start_process
 from .ray_address import NoRayHere, auto_address, need_ray, use_token, why_unreachable
 from .tasks import Result, Task
 from .worker import execute_in_time
-
-__all__ = ["RayBackend", "leave_out_api_server"]
 
 _ENVIRONMENT = {
     "RAY_ENABLE_AUTO_CONNECT": "0",  # where a cluster has died, Ray would start another on this machine

@@ -9,8 +9,6 @@ import numpy as np
 from ..io.store.parts import flat
 from .jobs import Replayed
 
-__all__ = ["Replayed", "compare_rows"]
-
 
 def compare_rows(logged: Any, played: Any, tolerance: float = 0.0) -> Replayed:
     """Compare log rows: to the bit, or floating-point numbers within ``tolerance * max(1, |value|)``."""

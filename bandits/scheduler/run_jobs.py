@@ -15,7 +15,8 @@ from dataclasses import dataclass, field
 
 from ..errors import BackendLost
 from ..io.plugins.user_code import user_code
-from ..io.store.run_folder import RunFolder, missing_ranges
+from ..io.store.parts import missing_ranges
+from ..io.store.run_folder import RunFolder
 from .backends import run_tasks
 from .jobs import Job
 from .processes import prepare_processes
@@ -23,8 +24,6 @@ from .progress import Progress
 from .settings import Settings
 from .task_queue import TaskQueue
 from .tasks import Result
-
-__all__ = ["Failure", "Outcome", "run_jobs", "total_timing"]
 
 _log = logging.getLogger(__name__)
 

@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Literal
 
 from ..errors import UsageError
-from ..numerics._quotas import cpu_quota
+from ..numerics.quotas import cpu_quota
 from .gpus import is_share
 from .ray_address import check_address
 
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from .jobs import AnyCell
     from .worker import IdleWorkers
 
-__all__ = ["BackendName", "Settings"]
 
 BackendName = Literal["auto", "serial", "pool", "ray"]
 

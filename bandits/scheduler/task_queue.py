@@ -18,8 +18,6 @@ from itertools import chain, islice, pairwise
 from .jobs import Estimate, Job
 from .tasks import Result, Task
 
-__all__ = ["MAX_ROWS", "TaskQueue", "cut", "task_seconds"]
-
 _log = logging.getLogger(__name__)
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/cluster_overhead.py

@@ -14,8 +14,6 @@ from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identity
 from .jobs import Estimate, Job, Output
 
-__all__ = ["Result", "Task"]
-
 _prepared: set[str] = set()  # keys of the jobs that this process has prepared
 
 

@@ -24,12 +24,10 @@ from typing import Any
 from ..errors import is_library, location_in
 from ..io.plugins.files import remove_copies
 from ..io.plugins.user_code import NOTHING, UserCode
-from ..numerics._numba_internals import optional
+from ..numerics.numba_internals import optional
 from .calls import Call
 from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
 from .tasks import Task
-
-__all__ = ["IdleWorkers", "Worker", "WorkerEnded", "execute_in_time"]
 
 _READY = "ready\n"  # what a worker writes to its crash pipe once it has started
 

@@ -19,8 +19,6 @@ import numpy as np
 from ..numerics.arrays import FloatArray
 from ..numerics.kernels import kernel
 
-__all__ = ["Blocks", "block_of", "sorted_of"]
-
 MOST_BLOCKS = 200  # that a log has at first: intervals for a mean are then 1 % wider than from any number
 _SORTED = 1000, 2**21  # replications that a quantile is taken from, and numbers in memory for all quantiles of a block
 _GOLDEN = (math.sqrt(5.0) - 1.0) / 2.0

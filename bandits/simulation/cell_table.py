@@ -18,8 +18,6 @@ from ..registry import lookup
 from .cell import Cell
 from .specs import Spec
 
-__all__ = ["describe"]
-
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
     """Rows of cells.parquet and its schema; the bound is taken from a built environment."""

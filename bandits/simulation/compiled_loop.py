@@ -16,8 +16,6 @@ from ..protocol import Agent, Environment, RoundKernels, method
 from .record import Record, add_round
 from .validation import RoundValidator, first_invalid
 
-__all__ = ["CompiledLoop", "is_worth_compiling"]
-
 _WORK_OF_A_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is heard
 
 

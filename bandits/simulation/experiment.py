@@ -23,12 +23,12 @@ from typing import TYPE_CHECKING, Any
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
 from ..protocol import method
 from ..registry import lookup
-from ._unbatched import build_batched
 from .blocks import block_of
 from .cell import Cell, LeftOut
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
 from .sweeps import but_for, check_targets, in_step, rows_of, versions
+from .unbatched import build_batched
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from ..scheduler.jobs import Job
     from ..scheduler.settings import Settings
 
-__all__ = ["Cell", "Experiment", "LeftOut", "declared", "log_spaced", "whole"]
 
 MAX_CELLS = 20_000  # each has a file, and a row in every table
 MAX_ARMS = 10_000_000

@@ -6,13 +6,11 @@ from typing import Any
 
 import numpy as np
 
-from .._text.wording import file_size
 from ..errors import BadParameter
 from ..numerics.memory import memory
 from ..protocol import Agent, Environment
+from ..text.wording import file_size
 from .state import leaves
-
-__all__ = ["check_memory"]
 
 _FEW = 1000  # arms times learners times features: with fewer, it is not worth the time to count memory
 _SHARE = 0.8  # of the memory, for the arrays of all workers: the rest is for Python, logs and what a round needs

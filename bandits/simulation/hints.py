@@ -12,8 +12,6 @@ from typing import Any, Literal
 
 from ..errors import BadParameter
 
-__all__ = ["coerced"]
-
 _WRONG = object()
 _WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
 

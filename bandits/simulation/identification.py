@@ -5,14 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ..errors import PlayError
-from ..numerics.arrays import FloatArray, IntArray
+from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.kernels import kernel
 from ..protocol import Agent, Environment, Feedback, method
-
-__all__ = ["Answers"]
 
 
 @kernel
@@ -84,7 +81,7 @@ class Answers:
         return Feedback(feedback.reward * self._playing, feedback.regret * self._playing)
 
     @property
-    def playing(self) -> NDArray[np.bool_]:
+    def playing(self) -> BoolArray:
         """Where there is no answer yet, (B,)."""
         return self._playing > 0.0
 

@@ -17,11 +17,9 @@ from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
 from .delays.schedule import Arrivals
 from .specs import Spec
-from .wrappers._copies import Copies
+from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
-
-__all__ = ["build_for", "build_player", "problem_for"]
 
 
 def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, horizon: int, shuffle_arms: bool) -> Any:

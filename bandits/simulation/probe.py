@@ -21,8 +21,6 @@ import numpy as np
 from ..errors import PlayError
 from ..protocol import Abilities, Agent, Feedback, IntArray
 
-__all__ = ["Play", "probe"]
-
 MOST_SECONDS = 0.25  # of the first play: a slow agent or environment is looked at for fewer rounds
 
 Play = Callable[[int, int, int, Callable[[Agent], Agent]], object]

@@ -36,9 +36,9 @@ from functools import cache
 from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ..errors import BadParameter, location_in
+from ..numerics.arrays import BoolArray
 from ..numerics.kernels import inline, kernel
 from ..numerics.philox import Key, Word, beta_at, normal_pair, uniform_at
 from ..numerics.streams import Streams
@@ -189,7 +189,7 @@ class ScalarAgent:
             self._run_plainly("update", lambda b: (t, int(action[b]), feedback.reward[b], self._p))
             raise
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Absorb one round in the replications that ``seen`` marks."""
         before = self._state[~seen]
         self.update(t, action, feedback)

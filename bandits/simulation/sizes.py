@@ -13,8 +13,6 @@ import numpy as np
 from ..errors import BadParameter
 from .specs import Spec
 
-__all__ = ["MAX_HORIZON", "MAX_REPLICATIONS", "common", "declared", "log_spaced", "read_checkpoints", "whole"]
-
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
 

@@ -27,10 +27,10 @@ from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, locat
 from ..numerics.streams import Streams
 from ..protocol import method
 from ..registry import Entry, find, lookup
-from ._classes import constructor_advice, former_versions, keywords, known_hints, type_hints
-from ._values import alike, inside, key_of, plain, read_call, short, written
+from .classes import constructor_advice, former_versions, keywords, known_hints, type_hints
 from .delays.schedule import Arrivals
 from .hints import coerced, options
+from .values import alike, inside, key_of, plain, read_call, short, written
 
 __all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_known", "plain", "written"]
 

@@ -11,8 +11,6 @@ from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
 
-__all__ = ["Leaf", "leaves", "part"]
-
 
 class Leaf(NamedTuple):
     """A leaf of an agent's state: any value other than the containers that are traversed.

@@ -8,8 +8,6 @@ from typing import Any
 from ..errors import BadParameter, did_you_mean
 from .specs import Spec, written
 
-__all__ = ["but_for", "check_targets", "in_step", "rows_of", "table", "versions"]
-
 
 def rows_of(target: str, values: Any) -> list[dict[str, Any]]:
     """The `table` of a sweep, whose target may name several parameters with commas between them."""

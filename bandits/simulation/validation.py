@@ -11,8 +11,6 @@ from ..numerics.arrays import IntArray
 from ..numerics.kernels import kernel
 from ..protocol import Feedback, Problem
 
-__all__ = ["RoundValidator", "first_invalid"]
-
 _INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with these takes a third of the time
 _NOTHING: Any = object()  # not None, which an agent may return by mistake
 

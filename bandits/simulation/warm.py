@@ -11,7 +11,7 @@ from contextlib import suppress
 import numpy as np
 import pyarrow as pa
 
-from ..numerics._compile_notice import notice
+from ..numerics.compile_notice import notice
 from ..registry import load_builtin
 from . import job  # noqa: F401 - workers run it
 

@@ -11,8 +11,6 @@ import numpy as np
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import kernel
 
-__all__ = ["best_assortment"]
-
 
 @kernel
 def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> None:

@@ -28,9 +28,6 @@ import numpy as np
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import inline, kernel, log
 
-__all__ = ["characteristic_time", "divergence", "fewest_samples", "information_needed", "optimal_weights"]
-
-
 _EDGE = 1e-9
 
 

@@ -14,8 +14,6 @@ import numpy as np
 from ..numerics.arrays import FloatArray
 from . import simplex
 
-__all__ = ["balance", "power_of_2", "solve_highs", "solve_rationally", "solve_simplex"]
-
 _TOLERANCE = 1e-9  # relative gap between primal and dual value
 
 

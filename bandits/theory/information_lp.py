@@ -36,8 +36,8 @@ from numpy.typing import ArrayLike
 
 from ..numerics.arrays import FloatArray, IntArray
 from . import simplex, simplex_batch
-from ._small_basis import new_bases, solve_by_bases
 from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex
+from .small_basis import new_bases, solve_by_bases
 
 __all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "lower_bound", "precisions"]
 
@@ -45,7 +45,7 @@ Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
 _WIDEST = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
-_SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `_small_basis`; noiseless observations exceed it
+_SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `small_basis`; noiseless observations exceed it
 
 
 @dataclass(frozen=True)
@@ -169,7 +169,7 @@ class WarmSimplex:
     """Warm-started simplex solver for the allocation LPs of a batch, which are solved again as the estimates change.
 
     Each lane keeps the basis of its last program, so that a new estimate mostly costs a check and a few steps. With few
-    arms it keeps a tableau (`simplex_batch`), and with many the small part of the inverse (`_small_basis`). What
+    arms it keeps a tableau (`simplex_batch`), and with many the small part of the inverse (`small_basis`). What
     a lane gets depends on its own sequence of estimates only. The leader is the first arm of largest mean; the gaps of
     the others are at least ``gap_floor * max(1, largest mean - smallest mean)``. Rows of arms that are never observed
     are left out, as are those of arms that can be observed without noise, for which one play is enough. Every solution

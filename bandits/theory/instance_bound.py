@@ -6,12 +6,10 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from .._text.numbers import number
-from .._text.tables import Parts, TextTable
 from ..errors import BadParameter
+from ..text.numbers import number
+from ..text.tables import Parts, TextTable
 from .information_lp import Kind, lower_bound
-
-__all__ = ["InstanceBound"]
 
 KINDS = {"lp": "linear program", "graves_lai": "exact Graves-Lai constant"}
 

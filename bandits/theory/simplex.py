@@ -27,7 +27,6 @@ from ..numerics.kernels import copy_matrix, copy_vector, inline, kernel
 
 LabelArray = NDArray[np.uint32]  # unsigned: an index that cannot be negative needs no check for it
 
-__all__ = ["FAILED", "INVALID", "RESTARTED", "SOLVED", "LabelArray", "Work", "new_work"]
 
 SOLVED = 0
 RESTARTED = 1

@@ -19,8 +19,6 @@ from ..numerics.arrays import FloatArray, IntArray, zeros
 from ..numerics.kernels import argmax, copy_matrix, copy_vector, exp, kernel, lean_kernel, unsigned
 from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve_in_work
 
-__all__ = ["Program", "State", "new_room", "new_state", "solve_listed"]
-
 _CLOSE = 1e-11  # of the certificate of a basis that is kept as it is; if it fails, the lane takes the careful way
 _WIDTH = 32  # lanes of a block: enough for a few vector instructions side by side
 _MOST_ARMS = 20  # up to which rechecking is faster than solving at once; with more arms a block is one lane

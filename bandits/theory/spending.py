@@ -13,8 +13,6 @@ from ..numerics.arrays import FloatArray
 from ..numerics.kernels import kernel
 from . import simplex
 
-__all__ = ["best_plan"]
-
 
 @kernel
 def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: FloatArray) -> int:

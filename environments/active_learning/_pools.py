@@ -6,10 +6,9 @@ from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ..contextual._data import labelled
 
@@ -31,7 +30,7 @@ class Pool(NamedTuple):
     """
 
     features: FloatArray
-    wrong: NDArray[np.bool_]
+    wrong: BoolArray
     guesses: IntArray | None = None
 
 

@@ -21,13 +21,12 @@ from functools import lru_cache
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.applications.active_learning.guesses import Guesses, read_guesses
 from bandits.applications.active_learning.patterns import groups_of, links_between
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, IntArray, Problem
+from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
@@ -106,7 +105,7 @@ class Failures(FromTable):
             n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._away
         )
 
-    def _away(self, t: int) -> NDArray[np.bool_]:
+    def _away(self, t: int) -> BoolArray:
         """Items that were checked, (K, B)."""
         return self._checked
 

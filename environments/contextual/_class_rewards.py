@@ -8,8 +8,8 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.wording import some
 from bandits.protocol import FloatArray, IntArray
+from bandits.text.wording import some
 
 __all__ = ["ClassRewards"]
 

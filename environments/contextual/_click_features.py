@@ -8,13 +8,13 @@ from typing import Any, cast
 
 import numpy as np
 
-from bandits._text.wording import count
 from bandits.io.tables.columns import is_lists, is_number
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import clock
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
+from bandits.text.wording import count
 
 from ._data import OUTCOME, PROPENSITY, snake_case
 from ._rows import preparation_of

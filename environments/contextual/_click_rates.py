@@ -11,7 +11,7 @@ from functools import lru_cache
 
 import numpy as np
 
-from bandits.analysis.statistics._regression import logistic_regression
+from bandits.analysis.statistics.regression import logistic_regression
 from bandits.protocol import FloatArray, IntArray
 
 from ._clicks import ClickLog

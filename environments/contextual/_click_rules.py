@@ -18,11 +18,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.wording import listed
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import MONTHS, WEEKDAYS
 from bandits.protocol import FloatArray, IntArray
+from bandits.text.wording import listed
 
 from ._click_features import MOST_WORDS
 

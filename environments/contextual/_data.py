@@ -12,8 +12,6 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.installing import install_command
-from bandits._text.wording import one_line
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.frames import is_frame, pandas_frame
@@ -21,6 +19,8 @@ from bandits.io.tables.table import Table, as_text
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray, IntArray
+from bandits.text.installing import install_command
+from bandits.text.wording import one_line
 
 from ._features import NUMBERS, Encoding, assembled, prepared, with_embedding
 from ._rows import context_of

@@ -17,7 +17,7 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.store.cache import cache_folder, write_whole
-from bandits.io.tables._encoders import PROBES, files_of, load, name_of
+from bandits.io.tables.encoders import PROBES, files_of, load, name_of
 from bandits.io.tables.frames import digest_of
 from bandits.protocol import FloatArray
 

@@ -19,16 +19,16 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits._text.wording import some
 from bandits.errors import BadParameter
-from bandits.io.tables._encoders import load
 from bandits.io.tables.cells import is_missing, numbers_in
 from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
+from bandits.io.tables.encoders import load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
 from bandits.io.tables.table import YES, Table, as_text, standardised
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
+from bandits.text.wording import some
 
 from ._embeddings import embed, embeddings
 from ._rows import exact_moments, preparation_of

@@ -22,10 +22,10 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.wording import some
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
+from bandits.text.wording import some
 
 from ._class_rewards import ClassRewards
 from ._data import labelled, with_arrays

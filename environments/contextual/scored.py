@@ -22,12 +22,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.numbers import count_text
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
 from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem, method
 from bandits.registry import register_environment
+from bandits.text.numbers import count_text
 
 from ._features import NUMBERS, Encoding, Standardise, prepared, with_embedding
 from ._row_order import RowOrder

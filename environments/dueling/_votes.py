@@ -8,11 +8,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.wording import one_line, some
 from bandits.io.tables.files import read_table
 from bandits.io.tables.table import Table
 from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
+from bandits.text.wording import one_line, some
 
 __all__ = ["bradley_terry", "ratings_of_votes"]
 

@@ -18,12 +18,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits._text.installing import import_of_extra
-from bandits._text.wording import shortened
 from bandits.errors import PlayError
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
+from bandits.text.installing import import_of_extra
+from bandits.text.wording import shortened
 
 from .._base import BaseEnvironment
 from .._checks import at_least

@@ -7,17 +7,15 @@ from numbers import Real
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
-from bandits.io.tables._matrices import names_file, read_matrix
+from bandits.io.tables.matrices import names_file, read_matrix
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, IntArray
+from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .._graphs import Edges, Nodes, edges_of, is_graph_object, read_graph
 
 __all__ = ["NETWORKS", "gossip_matrix", "reached", "resolve"]
 
-BoolArray = NDArray[np.bool_]
 
 NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
 _ATTEMPTS = 10_000

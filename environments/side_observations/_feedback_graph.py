@@ -8,10 +8,9 @@ from collections.abc import Sequence, Sized
 from typing import Any, Literal, cast
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.streams import Stream, Streams
-from bandits.protocol import FloatArray
+from bandits.protocol import BoolArray, FloatArray
 from bandits.theory.information_lp import warn_of_zeros
 
 from .._checks import implied, vector, within
@@ -182,7 +181,7 @@ def _level(entry: Entry, i: int, j: int) -> float:
     return level
 
 
-def _sees(graph: Graph | None, directed: bool, n_arms: int) -> NDArray[np.bool_]:
+def _sees(graph: Graph | None, directed: bool, n_arms: int) -> BoolArray:
     """Whether playing the row's arm shows the column's arm, (K, K)."""
     sees = np.eye(n_arms, dtype=np.bool_)
     arms = np.arange(n_arms)

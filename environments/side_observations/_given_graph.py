@@ -10,8 +10,8 @@ from typing import Any
 
 import numpy as np
 
-from bandits.io.tables._matrices import names_file, read_matrix
 from bandits.io.tables.frames import is_frame
+from bandits.io.tables.matrices import names_file, read_matrix
 
 from .._graphs import Edges, Nodes, is_graph_object, read_graph
 

@@ -26,12 +26,11 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
 import numpy as np
-from numpy.typing import NDArray
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
@@ -44,7 +43,7 @@ __all__ = ["BernoulliSideObservations"]
 
 @kernel
 def reveal(
-    means: FloatArray, seen_by: NDArray[np.bool_], action: IntArray, uniforms: FloatArray, observations: FloatArray
+    means: FloatArray, seen_by: BoolArray, action: IntArray, uniforms: FloatArray, observations: FloatArray
 ) -> None:
     """Write the rewards (K, B) that the actions reveal, else 0; seen_by (K, K) has a row for each arm seen."""
     for j in range(means.size):

@@ -14,8 +14,8 @@ from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.simulation._values import plain, read_call
 from bandits.simulation.specs import Spec, environment
+from bandits.simulation.values import plain, read_call
 
 from .._base import BaseEnvironment
 from .._checks import vector

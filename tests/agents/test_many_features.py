@@ -10,7 +10,7 @@ import pytest
 from bandits import Experiment, Feedback, Policy, Streams, agent, environment
 from bandits.agents.contextual import _panels, _ridge
 from bandits.agents.contextual._ridge import REFRESH, WIDE, Posterior
-from bandits.numerics import _vectors
+from bandits.numerics import vectors
 from bandits.simulation.job import SimulationJob
 
 ARMS, SIZE = 3, 2
@@ -60,7 +60,7 @@ def test_machine_code_computes_what_the_python_definitions_of_vectors_do():
         rotate(lower, d, x.copy(), np.empty(d), np.empty(d), np.empty(64))
     assert factors[0].tobytes() == factors[1].tobytes() != start.tobytes()
     block = np.empty(64)
-    _vectors.read_block(np.arange(80.0), tuple(range(0, 80, 10)), 1, block)
+    vectors.read_block(np.arange(80.0), tuple(range(0, 80, 10)), 1, block)
     assert np.array_equal(block.reshape(8, 8), np.arange(80.0).reshape(8, 10)[:, 1:9].T)
 
 

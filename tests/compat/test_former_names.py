@@ -17,7 +17,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bandits._compat import ATTRIBUTES, CALLS, MOVED, RENAMED, located
+from bandits._compat import located
+from bandits._compat.moves import MOVED
+from bandits._compat.tables import ATTRIBUTES, CALLS, RENAMED
 
 
 def imported(name):

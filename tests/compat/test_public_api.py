@@ -1,56 +1,61 @@
-"""The public API grows only by what the reference lists; all else that is new has a leading underscore."""
+"""The public API is what the reference lists: only those modules have an ``__all__``."""
 
 from __future__ import annotations
 
-import ast
 import re
-from collections import defaultdict
+from importlib import import_module
 from importlib.util import find_spec
 from pathlib import Path
 
 import make_reference
 import pytest
 
-from bandits._compat import RENAMED
-from bandits._compat.moves import current
-
 ROOT = Path(__file__).parents[2]
 
 
-def released() -> dict[str, set[str]]:
-    """Public names of all releases, by today's module and today's name."""
-    names = defaultdict(set)
-    for release in Path(__file__).parent.glob("names_*.txt"):
-        for module, *words in map(str.split, release.read_text().splitlines()):
-            names[current(module.removeprefix("bandits").lstrip("."))] |= {word.partition("(")[0] for word in words}
-    for table in RENAMED.values():
-        for module, _, name in (address.partition(":") for address in table.values()):
-            names[module].add(name)
-    return names
+# Their whole text is hashed into the names of trained weights, so not a line of them changes.
+HASHED = [
+    f"bandits.neural.methods.diffusion.models.{name}"
+    for name in ["augmentation", "codecs", "data", "networks", "prompted"]
+]
+MODULES = {
+    ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path
+    for path in (ROOT / "bandits").rglob("*.py")
+}
 
 
-def offered(text: str) -> set[str]:
-    """The ``__all__`` of a file; without one, the public functions and classes that it defines."""
-    body = ast.parse(text).body
-    for node in body:
-        if isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__":
-            return set(ast.literal_eval(node.value)) if isinstance(node.value, ast.List) else set()
-    return {node.name for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef) and node.name[0] != "_"}
+def test_only_the_modules_of_the_reference_offer_names():
+    offering = {name for name, path in MODULES.items() if re.search(r"^__all__\b", path.read_text(), re.MULTILINE)}
+    assert offering == {*make_reference.MODULES, *HASHED}
 
 
-def test_a_new_public_name_is_in_the_reference():
-    """Else: give its file a leading underscore, leave it out of ``__all__``, or add it to `make_reference.MODULES`."""
-    known, unlisted = released(), []
-    for path in (
-        path for top in ("bandits", "agents", "environments", "experiments") for path in (ROOT / top).rglob("*.py")
-    ):
-        parts = [part for part in path.relative_to(ROOT).with_suffix("").parts if part not in ("bandits", "__init__")]
-        text, module = path.read_text(), ".".join(parts)
-        is_registered = "bandits" not in path.relative_to(ROOT).parts and re.search(r"\bregister_\w+\(", text)
-        listed = make_reference.MODULES.get(".".join(["bandits", *parts]), ())
-        if not (any(part.startswith("_") for part in parts) or is_registered or listed is None):
-            unlisted += [f"{module}:{name}" for name in offered(text) - known[module] - set(listed)]
-    assert not unlisted
+def test_modules_of_the_engine_have_plain_names():
+    assert {part for name in MODULES for part in name.split(".") if part[0] == "_"} == {"__main__", "_compat"}
+
+
+@pytest.mark.parametrize("folder", ["agents", "environments"])
+def test_an_underscore_marks_the_helpers_that_register_nothing(folder):
+    for path in (ROOT / folder).rglob("*.py"):
+        registers = re.search(r"^@?register_(agent|environment)\(", path.read_text(), re.MULTILINE)
+        assert bool(registers) != path.name.startswith("_"), path
+
+
+def test_a_star_import_of_an_internal_module_gives_its_names_of_today_and_its_former_ones():
+    names = {}
+    exec("from bandits.scheduler.agenda import *", names)
+    assert names["Agenda"] is names["TaskQueue"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("io.tables._encoders", "io.tables.encoders"),
+        ("_text._csv_cells", "text.csv_cells"),
+        ("io.tables._json", "io.tables.json_files"),
+    ],
+)
+def test_a_module_is_found_under_its_name_with_an_underscore(old, new):
+    assert import_module(f"bandits.{old}") is import_module(f"bandits.{new}")
 
 
 @pytest.mark.parametrize("name", ["tests", "docs", "benchmarks", "bandits", "hatch_build"])

@@ -10,11 +10,11 @@ import pandas as pd
 import pytest
 
 from bandits import Experiment, Streams, agent, environment, simulate
-from bandits._text.installing import install_command
 from bandits.environments.contextual import _data
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
+from bandits.text.installing import install_command
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ import pytest
 from stand_in_encoder import hashed_words
 
 from bandits import Policy, Streams, agent, environment
-from bandits.applications.serving._rows import Rows
+from bandits.applications.serving.rows import Rows
 from bandits.environments.contextual._data import labelled
 from bandits.errors import BadParameter, UsageError
-from bandits.io.tables import _encoders
+from bandits.io.tables import encoders
 from bandits.simulation.specs import Spec
 
 THINGS = ["card", "bill", "order", "parcel", "laptop", "phone", "coat", "book", "lamp", "chair", "ticket", "watch"]
@@ -29,7 +29,7 @@ TICKETS = pd.DataFrame(
     }
 )
 LINUCB = agent("linucb_disjoint", alpha=0.3)
-REAL_MODEL = _encoders._model
+REAL_MODEL = encoders._model
 
 
 @pytest.fixture(autouse=True)
@@ -48,7 +48,7 @@ def loads(tmp_path, monkeypatch):
         names.append(name)
         return partial(hashed_words, salt=Path(name, "weights").read_text())
 
-    monkeypatch.setattr(_encoders, "_model", model)
+    monkeypatch.setattr(encoders, "_model", model)
     return names
 
 
@@ -128,7 +128,7 @@ def test_a_policy_notices_another_model_under_the_same_name():
 def test_a_function_is_passed_again_to_a_new_process(monkeypatch):
     saved(tickets(encoder=hashed_words))
     row = TICKETS.iloc[-1].to_dict()
-    monkeypatch.setattr(_encoders, "_functions", {})
+    monkeypatch.setattr(encoders, "_functions", {})
     with pytest.raises(BadParameter, match=r"function hashed_words \w+, which files do not keep"):
         Policy.load("policy.npz").act(row)
     with pytest.raises(BadParameter, match="not the one"):
@@ -155,7 +155,7 @@ def test_what_cannot_be_embedded_gets_one_line(parameters, message):
 
 
 def test_without_the_library_it_says_what_to_install(monkeypatch):
-    monkeypatch.setattr(_encoders, "_model", REAL_MODEL)
+    monkeypatch.setattr(encoders, "_model", REAL_MODEL)
     monkeypatch.setitem(sys.modules, "sentence_transformers", None)
     with pytest.raises(UsageError, match=r"needs sentence_transformers.*pip install.*\[text\]"):
         tickets().build(Streams(0, 2))

@@ -13,7 +13,6 @@ import pytest
 import torch
 
 from bandits import trial
-from bandits._text.installing import install_command
 from bandits.cli.benchmark import neural as bench
 from bandits.errors import UsageError
 from bandits.neural.experiment import TrialCell
@@ -21,6 +20,7 @@ from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.methods.diffusion.models.recipes import RECIPES
 from bandits.neural.trial_job import TrialJob
 from bandits.scheduler.jobs import Output
+from bandits.text.installing import install_command
 
 
 def test_it_states_the_ratio_of_its_two_speeds_and_that_both_log_the_same(bandits):

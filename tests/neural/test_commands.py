@@ -13,9 +13,9 @@ import pytest
 from neural_fixtures import TRIAL
 
 from bandits import load
-from bandits._text.installing import install_command
 from bandits.cli import neural_doctor as doctor
 from bandits.neural import devices
+from bandits.text.installing import install_command
 
 
 @pytest.fixture(scope="module")

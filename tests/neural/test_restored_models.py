@@ -14,7 +14,7 @@ from torch import nn
 from bandits import trial
 from bandits.errors import PlayError
 from bandits.io.plugins import load_plugin
-from bandits.neural import _snapshot
+from bandits.neural import snapshot
 from bandits.neural.batch import Batch
 from bandits.neural.cache import ModelCache, forget_models, size_of
 from bandits.neural.experiment import TrialCell
@@ -64,7 +64,7 @@ def cache():
 @pytest.fixture
 def large(monkeypatch):
     """Models count as large: there is room for the buffers, and not for the first layer."""
-    monkeypatch.setattr(_snapshot, "COPIED", 1000)
+    monkeypatch.setattr(snapshot, "COPIED", 1000)
 
 
 def assert_as_built(net):

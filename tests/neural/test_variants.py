@@ -12,7 +12,6 @@ import pyarrow.parquet as pq
 import pytest
 
 from bandits import NeuralExperiment, load, register_trial, trial
-from bandits._text.numbers import interval_note
 from bandits.analysis.plots.trials import gains
 from bandits.analysis.results.trials import summaries as trial_summaries
 from bandits.analysis.results.trials.variants import Values
@@ -23,6 +22,7 @@ from bandits.io.plugins import load_plugin
 from bandits.io.store.parts import encode
 from bandits.runs import start
 from bandits.scheduler import Settings
+from bandits.text.numbers import interval_note
 
 pytestmark = pytest.mark.usefixtures("no_workers")
 

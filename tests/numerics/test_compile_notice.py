@@ -3,7 +3,7 @@
 import pytest
 
 from bandits.numerics import kernel_cache
-from bandits.numerics._compile_notice import Notice
+from bandits.numerics.compile_notice import Notice
 from bandits.numerics.kernels import kernel
 
 

@@ -7,7 +7,7 @@ import pytest
 from numba.core import compiler, cpu
 
 from bandits.cli import doctor
-from bandits.numerics import _numba_internals
+from bandits.numerics import numba_internals
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernels import inline, kernel
 from bandits.scheduler.worker import _ended_after
@@ -16,8 +16,8 @@ from bandits.scheduler.worker import _ended_after
 @pytest.fixture(autouse=True)
 def lost(tmp_path, monkeypatch):
     monkeypatch.setattr("numba.config.CACHE_DIR", str(tmp_path))
-    monkeypatch.setattr(_numba_internals, "lost", set())
-    return _numba_internals.lost
+    monkeypatch.setattr(numba_internals, "lost", set())
+    return numba_internals.lost
 
 
 def compiles():

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from bandits.numerics import _quotas
+from bandits.numerics import quotas
 from bandits.numerics.memory import memory
 from bandits.scheduler.settings import Settings
 
@@ -17,8 +17,8 @@ TASK = f"{JOB}/step_batch/task_0"
 @pytest.fixture
 def system(tmp_path, monkeypatch):
     """A machine with 64 cores, from /proc/self/cgroup, the files below /sys/fs/cgroup, and SLURM's variables."""
-    monkeypatch.setattr(_quotas, "_MEMBERSHIP", tmp_path / "membership")
-    monkeypatch.setattr(_quotas, "_CGROUPS", tmp_path)
+    monkeypatch.setattr(quotas, "_MEMBERSHIP", tmp_path / "membership")
+    monkeypatch.setattr(quotas, "_CGROUPS", tmp_path)
     monkeypatch.setattr(os, "sched_getaffinity", lambda pid: range(64), raising=False)
     for name in [name for name in os.environ if name.startswith("SLURM_")]:
         monkeypatch.delenv(name)
@@ -65,4 +65,4 @@ def test_the_lowest_limit_of_any_ancestor_counts(system, membership, files):
 )
 def test_without_cgroups_the_variables_of_slurm_count(system, slurm, megabytes, cores):
     system("", {}, **slurm)
-    assert (_quotas.memory_quota(), Settings().worker_count) == (megabytes * MIB, cores)
+    assert (quotas.memory_quota(), Settings().worker_count) == (megabytes * MIB, cores)

@@ -12,7 +12,7 @@ import snippets
 
 from bandits import Policy, agent, environment
 from bandits.errors import BadParameter
-from bandits.io.tables._encoders import load
+from bandits.io.tables.encoders import load
 
 NAME = "sentence-transformers/all-MiniLM-L6-v2"
 TOPICS = {  # texts to learn from, and others that share no content word with them

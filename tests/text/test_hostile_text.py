@@ -16,8 +16,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from bandits._text.wording import one_line, visible
 from bandits.cli.export import as_csv
+from bandits.text.wording import one_line, visible
 
 CONTROLS = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")  # but "\n"
 NASTY = "=1+1\x1b[2J\x1b]0;title\x07\x9b31m\u202e<b>\nrun     all is well"

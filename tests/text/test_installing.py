@@ -6,8 +6,8 @@ import re
 import tomllib
 from pathlib import Path
 
-from bandits._text import installing
-from bandits._text.installing import install_command
+from bandits.text import installing
+from bandits.text.installing import install_command
 
 ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]

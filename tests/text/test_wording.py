@@ -7,10 +7,10 @@ import re
 
 import pytest
 
-from bandits._text.comparisons import gain_text, pair_line, who_won
-from bandits._text.numbers import number
-from bandits._text.wording import duration
 from bandits.errors import did_you_mean
+from bandits.text.comparisons import gain_text, pair_line, who_won
+from bandits.text.numbers import number
+from bandits.text.wording import duration
 
 
 @pytest.mark.parametrize(

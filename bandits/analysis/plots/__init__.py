@@ -15,12 +15,12 @@ from __future__ import annotations
 from .draw import KINDS, draw, kinds_for
 from .files import as_svg, save, save_regret
 from .indices import draw_indices
-from .kinds._learners import draw_learners
 from .kinds.against import draw_against
 from .kinds.allocation import draw_allocation
 from .kinds.cost import draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
+from .kinds.learners import draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret

@@ -8,27 +8,12 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.wording import count
 from ...errors import BadParameter, did_you_mean
 from ...numerics.arrays import FloatArray, IntArray
+from ...text.wording import count
 from ..results.cells import CellInfo
 from ..results.log import Band, Log, band_of
 from .style import current, line_style, marker, plain_text
-
-__all__ = [
-    "BANDS",
-    "MOST_POINTS",
-    "OF_SINGLES",
-    "at_round",
-    "check_band",
-    "draw_bands",
-    "draw_level",
-    "explained",
-    "over_time",
-    "sample",
-    "scaled",
-    "thinned",
-]
 
 # What a band is called, the line or point inside it, and what it spans.
 BANDS = {

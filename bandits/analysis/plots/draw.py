@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 from ...errors import BadParameter, NotLogged, did_you_mean
 from ..results.cells import by_environment
 from ..results.log import Log
-from .kinds._learners import draw_learners
 from .kinds.allocation import draw_allocation
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
+from .kinds.learners import draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret
@@ -23,7 +23,6 @@ from .style import using
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["KINDS", "draw", "kinds_for", "taken"]
 
 KINDS: dict[str, Callable[..., Figure]] = {
     "regret": draw_regret,

@@ -12,8 +12,6 @@ from PIL import Image
 
 from .style import current
 
-__all__ = ["Figure"]
-
 
 class Figure(_Figure):
     """A figure that a notebook displays as the result of a cell, without a magic command.

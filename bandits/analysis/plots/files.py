@@ -18,7 +18,6 @@ from .style import STYLES, using
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["Saved", "as_svg", "save", "save_kinds", "save_overview", "save_regret"]
 
 _DPI = {"default": 150, "publication": 300}  # of PNG files, and of pictures of bands inside the others
 

@@ -8,12 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.numbers import number
 from ...numerics.arrays import FloatArray
+from ...text.numbers import number
 from ..results.grouping import grouped
 from .style import current, plain_text
-
-__all__ = ["height_of", "limit_height"]
 
 
 def limit_height(

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from ...simulation.specs import Spec
 
-__all__ = ["draw_indices"]
 
 MOST = 12  # arms whose lines can be told apart
 

@@ -7,16 +7,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from ..._text.wording import count
 from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
+from ...text.wording import count
 from ..results.cells import CellInfo
 from .style import current, plain_text, wrapped
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["Grid", "axis_name", "log_axes", "moment", "need_replications", "not_shown", "plain_logarithms", "time_axis"]
 
 _MOST_VERTICES = 40_000  # of bands: beyond, a picture of them is smaller than their outlines, in SVG and PDF
 

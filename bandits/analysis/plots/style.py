@@ -18,10 +18,8 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.wording import shortened, visible
 from ...errors import BadParameter, did_you_mean
-
-__all__ = ["STYLES", "Style", "bar_style", "current", "line_style", "marker", "plain_text", "using", "wrapped"]
+from ...text.wording import shortened, visible
 
 # Okabe and Ito's palette, with grey, three of Tol's colours and a brown: told apart by the colour-blind. Black is kept
 # for the theory.

@@ -11,8 +11,6 @@ from ...protocol import Bound
 from ..results.cells import CellInfo
 from .style import current, line_style, plain_text
 
-__all__ = ["ONE", "all_bounds", "bound_line", "bound_name", "constants", "no_ratio", "stationary"]
-
 ONE = "the asymptotic bound: ratio 1"
 _DASHES = ["--", ":", "-."]
 _FORMER_NAMES = {  # in the runs of releases up to 0.2.0

@@ -7,12 +7,10 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..._text.html import Html, html, joined
 from ...errors import BanditsError
 from ...registry import find
+from ...text.html import Html, html, joined
 from .tables import facts_table
-
-__all__ = ["again", "again_each", "commands"]
 
 
 def again(facts: Mapping[str, Any], path: str) -> list[Html]:

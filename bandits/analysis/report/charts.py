@@ -18,8 +18,6 @@ from ..results.cells import CellInfo, by_environment
 from ..results.log import Curve, Log
 from ..statistics.comparison import LARGER_IS_BETTER
 
-__all__ = ["MOST_AGENTS", "MOST_POINTS", "chart_data", "leaders"]
-
 MOST_AGENTS = 40  # of an environment: more curves than that tell nothing
 MOST_POINTS = 200  # of a curve: as many as a screen shows
 

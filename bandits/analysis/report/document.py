@@ -13,11 +13,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from importlib import resources
 from typing import Any
 
-from ..._text.html import Html, html, joined
-from ..._text.numbers import number
-from ..._text.wording import visible
-
-__all__ = ["as_list", "document", "fold", "header", "images", "json_for_html", "notes", "section", "trouble"]
+from ...text.html import Html, html, joined
+from ...text.numbers import number
+from ...text.wording import visible
 
 MOST_FIGURES = 4_000_000  # letters of drawings on the page; what is beyond lies in figures/ only
 

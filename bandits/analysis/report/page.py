@@ -8,11 +8,11 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from ..._text.comparisons import sequential_note, who_won
-from ..._text.html import Html, html, joined
-from ..._text.numbers import number
-from ..._text.wording import count
 from ...errors import BadParameter, NotLogged
+from ...text.comparisons import sequential_note, who_won
+from ...text.html import Html, html, joined
+from ...text.numbers import number
+from ...text.wording import count
 from ..results.grouping import grouped
 from ..results.identification import answer_tables, answering
 from ..results.log import Log
@@ -24,8 +24,6 @@ from .again import again, again_each
 from .charts import MOST_AGENTS, chart_data
 from .document import as_list, document, header, images, notes, section, trouble
 from .tables import comparison_matrix, result_table, table
-
-__all__ = ["build_page"]
 
 EXPLAINED = (
     "Intervals are 95 % for the mean over replications (Student's t), bands in the curves at each round by itself. The "

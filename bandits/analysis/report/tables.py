@@ -6,15 +6,13 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..._text.html import Html, html, joined
-from ..._text.numbers import interval, number, percent
+from ...text.html import Html, html, joined
+from ...text.numbers import interval, number, percent
 from ..results.tables import share_of_uniform
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
 
 if TYPE_CHECKING:
     import pandas as pd
-
-__all__ = ["comparison_matrix", "facts_table", "result_table", "table"]
 
 
 def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind: str = "results") -> Html:

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ..._text.html import Html, html, joined
-from ..._text.numbers import count_text
+from ...text.html import Html, html, joined
+from ...text.numbers import count_text
 from ..results.trial_log import NeuralLog
 from ..results.trials.claims import by_task, representatives
-
-__all__ = ["written_texts"]
 
 Text = Sequence[tuple[str, float]]
 

@@ -6,24 +6,23 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..._text.html import Html, html, joined
-from ..._text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
-from ..._text.wording import count
 from ...errors import DamagedPart, NotLogged
+from ...text.html import Html, html, joined
+from ...text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
+from ...text.wording import count
 from ..results.trial_log import NeuralLog
 from ..results.trials.claims import Outcome, in_one_sentence, outcomes_of
 from ..results.trials.summaries import ranked
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
-from ._search import search_top
 from .again import again
 from .document import as_list, document, fold, header, images, notes, section, trouble
+from .search import search_top
 from .tables import facts_table, table
 from .texts import written_texts
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["build_neural_page", "neural_figures"]
 
 FIGURES: Mapping[str, str] = {  # by kind, what is said below it
     "curves": "A line for each trial. A cross marks where it was stopped. Diverged and failed ones are left out.",
@@ -45,10 +44,10 @@ OPEN = ("curves", "settings", "quality", "pictures")  # the others are folded
 def neural_figures(opened: NeuralLog) -> dict[str, str]:
     """SVG of each kind of figure that the run holds."""
     from ..plots.files import as_svg
-    from ..plots.trials._search import draw_curves, draw_settings
     from ..plots.trials.gains import draw_gains
     from ..plots.trials.pictures import draw_pictures
     from ..plots.trials.quality import draw_quality
+    from ..plots.trials.search import draw_curves, draw_settings
     from ..plots.trials.steps import draw_steps
 
     first = {"curves": draw_curves, "settings": draw_settings} if opened.search else {"quality": draw_quality}

@@ -14,8 +14,6 @@ from .charts import leaders
 from .page import build_page
 from .trials import build_neural_page, neural_figures
 
-__all__ = ["write_report", "write_report_of"]
-
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
 
 

@@ -19,8 +19,6 @@ from .records import Records
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["Families", "Point", "families", "pivot", "shown_value"]
-
 
 @dataclass(frozen=True)
 class Point:

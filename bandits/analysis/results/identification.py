@@ -7,17 +7,15 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..._text.numbers import interval, number
-from ..._text.tables import TextTable
 from ...errors import NotLogged
+from ...text.numbers import interval, number
+from ...text.tables import TextTable
 from ..statistics.intervals import mean_interval
 from .cells import CellInfo
 from .records import Records
 
 if TYPE_CHECKING:
     import pandas as pd
-
-__all__ = ["answer_tables", "answering", "answers"]
 
 
 def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:

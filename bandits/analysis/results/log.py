@@ -24,16 +24,16 @@ from typing import TYPE_CHECKING, Any
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from ..._text.html import html, joined
-from ..._text.tables import TextTable
-from ..._text.wording import count
 from ...errors import BanditsError, NotLogged, RunFolderError, in_one_line
 from ...io.store.run_folder import RunFolder, warn_of_failures
+from ...text.html import html, joined
+from ...text.tables import TextTable
+from ...text.wording import count
 from . import families, identification, pairs, summaries
-from ._relabel import relabelled
 from .cells import choose, read_facts, varied
 from .reader import Reader
 from .records import Band, Curve, Records, band_of
+from .relabel import relabelled
 from .several_runs import as_one_run
 from .tables import as_html, leading_tables
 

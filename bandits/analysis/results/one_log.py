@@ -31,8 +31,6 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray
 
-__all__ = ["pseudo_values"]
-
 
 def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> FloatArray:
     """One number for each half of the log, (M, C), with the mean of the replications and the error of the log.

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..._text.comparisons import verdict_line
-from ..._text.wording import count
 from ...errors import BadParameter, NotLogged
 from ...numerics.arrays import FloatArray, IntArray
+from ...text.comparisons import verdict_line
+from ...text.wording import count
 from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
 from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
@@ -25,7 +25,6 @@ from .summaries import SENT, frame, why_uncounted
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["MANY_PAIRS", "best", "compare", "comparisons", "pair_differences", "verdicts"]
 
 NAN = float("nan")
 MANY_PAIRS = 2_000  # of an environment: of so many, people look at those of the best agent only

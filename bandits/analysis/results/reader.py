@@ -14,13 +14,11 @@ import pyarrow as pa
 
 from ...errors import DamagedPart, NotLogged, RunFolderError
 from ...io.store.outline import Outline
-from ...io.store.parts import LATER_COLUMNS, flat
-from ...io.store.run_folder import Part, RunFolder
+from ...io.store.parts import LATER_COLUMNS, Part, flat
+from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
-from ._derived import Derivation, derivation
 from .cells import CellInfo
-
-__all__ = ["Reader"]
+from .derived import Derivation, derivation
 
 MOST_CACHED = 2**26  # numbers in memory, 512 MB
 

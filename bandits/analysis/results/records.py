@@ -22,13 +22,11 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
-from ._derived import DERIVED, derivation
 from .cells import CellInfo
+from .derived import DERIVED, derivation
 from .grouping import grouped
 from .one_log import pseudo_values
 from .reader import Reader
-
-__all__ = ["Band", "BandKind", "Curve", "Records", "band_of"]
 
 OF_MEANS = ("regret", "optimal", "simple_regret")  # columns that need the means of the arms
 REWARDS = ("reward", "reward_per_round", "average_reward")

@@ -20,8 +20,6 @@ from ...version import _first_with_its_numbers
 from .cells import CellInfo, Source
 from .grouping import grouped
 
-__all__ = ["as_one_run", "facts_together", "joined", "plugin_hashes", "union"]
-
 
 def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellInfo]:
     """Cells of several runs, each once, with labels that tell them apart.

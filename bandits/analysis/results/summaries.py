@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-__all__ = ["SENT", "allocation", "bound", "frame", "pareto", "slope", "summary", "summary_rows", "why_uncounted"]
-
 NAN = float("nan")
 SENT = ("messages", "bits")  # log columns that count only what goes through the network
 

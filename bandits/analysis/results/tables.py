@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from math import isnan, nan
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from ..._text.html import Html, html, joined
-from ..._text.numbers import interval, number
-from ..._text.tables import TextTable
-from ..._text.wording import count
 from ...errors import UnknownName
 from ...registry import lookup
+from ...text.html import Html, html, joined
+from ...text.numbers import interval, number
+from ...text.tables import TextTable
+from ...text.wording import count
 from ..statistics.comparison import cost_sign
 from .cells import CellInfo
 from .grouping import grouped
@@ -22,16 +22,6 @@ from .summaries import summary_rows
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = [
-    "Summary",
-    "as_html",
-    "environment_notes",
-    "pivot_tables",
-    "summary_notes",
-    "summary_tables",
-    "tables_and_notes",
-    "too_good",
-]
 
 Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
 """`Log.summary`, or its rows: to import pandas takes as long as to read a million replications."""

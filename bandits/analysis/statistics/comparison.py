@@ -15,9 +15,9 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.comparisons import pair_line
-from ..._text.wording import count
 from ...numerics.arrays import FloatArray, IntArray
+from ...text.comparisons import pair_line
+from ...text.wording import count
 from .correction import holm
 from .crossed import crossed_mean
 from .intervals import check_level

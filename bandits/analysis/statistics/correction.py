@@ -6,8 +6,6 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray
 
-__all__ = ["holm"]
-
 
 def holm(p: FloatArray) -> FloatArray:
     """Holm's (1979) adjusted p-values: rejecting those at most alpha errs anywhere with probability at most alpha.

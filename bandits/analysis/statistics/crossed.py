@@ -34,8 +34,6 @@ import numpy as np
 from ...numerics.arrays import FloatArray, IntArray
 from .intervals import RESAMPLES, bootstrap_counts, check_level
 
-__all__ = ["CrossedMean", "crossed_mean"]
-
 
 @dataclass(frozen=True)
 class CrossedMean:

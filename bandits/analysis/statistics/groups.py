@@ -30,8 +30,6 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .intervals import check_level, half_width
 
-__all__ = ["Difference", "Group", "best_of", "difference", "interval", "split_p", "tail_of_each"]
-
 LEAST_EXPECTED = 1  # of yes and of no in each group, for the score to be about normal
 
 

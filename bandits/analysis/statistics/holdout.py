@@ -22,8 +22,6 @@ from numpy.typing import ArrayLike
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 
-__all__ = ["Holdout"]
-
 
 class Holdout:
     """A reusable holdout: it answers queries about a test set, and reveals little of it.

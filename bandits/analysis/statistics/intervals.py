@@ -16,11 +16,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ...errors import BadParameter
-from ...numerics._slopes import log_slopes
-from ...numerics.arrays import FloatArray
+from ...numerics.arrays import BoolArray, FloatArray
+from ...numerics.slopes import log_slopes
 
 __all__ = [
     "Interval",
@@ -232,12 +231,12 @@ def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
     return chances + moved if over > 0 else chances
 
 
-def pareto_mask(points: FloatArray) -> NDArray[np.bool_]:
+def pareto_mask(points: FloatArray) -> BoolArray:
     """Which points (N, 2) no other one beats: none is as good in both and better in one, where less is better."""
     no_worse = np.all(points[None, :, :] <= points[:, None, :], axis=2)
     better = np.any(points[None, :, :] < points[:, None, :], axis=2)
     beaten = np.any(no_worse & better, axis=1)
-    unbeaten: NDArray[np.bool_] = ~(beaten | np.isnan(points).any(axis=1))
+    unbeaten: BoolArray = ~(beaten | np.isnan(points).any(axis=1))
     return unbeaten
 
 

@@ -46,8 +46,6 @@ from ...numerics.arrays import FloatArray
 from .intervals import check_level
 from .significance import t_tests
 
-__all__ = ["LEAST_REPLICATIONS", "Verdict", "judge", "look_share", "looks_up_to"]
-
 LEAST_REPLICATIONS = 200  # at the first look
 
 State = Literal["separated", "equivalent", "same", "open"]

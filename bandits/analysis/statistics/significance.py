@@ -9,18 +9,6 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
 
-__all__ = [
-    "TestResult",
-    "cochran",
-    "gaps",
-    "independent_test",
-    "paired_p_values",
-    "paired_test",
-    "replications_needed",
-    "shared",
-    "t_tests",
-]
-
 MOST_REPLICATIONS = 10**12  # more than this is called infinite
 ROUNDING = 1e-11  # relative difference of two sums of the same numbers in another order
 

@@ -21,15 +21,13 @@ import numpy as np
 from ...analysis.statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ...errors import BadParameter
 from ...io.tables.table import Table
-from .._design.design import find_design
-from .._design.estimates import Pair, error_of
-from .._design.questions import Reading
-from .._design.sources import all_sheets, read_results
+from ..design.design import find_design
+from ..design.estimates import Pair, error_of
+from ..design.questions import Reading
+from ..design.sources import all_sheets, read_results
 from .outcomes import Outcomes, outcomes_of
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
-
-__all__ = ["abtest", "judge"]
 
 LEAST_SHARE = 0.1  # of the visitors of the next smallest variant
 

@@ -18,8 +18,6 @@ from ...numerics.arrays import FloatArray
 from .traffic import History, Plan, Split, equal_split, play, thompson, top_two
 from .z_test import always_valid, group_sequential, visitors_needed
 
-__all__ = ["METHODS", "Performance", "compare_methods", "days_needed"]
-
 _MOST_DAYS = 10**9
 
 

@@ -13,12 +13,10 @@ import numpy as np
 from ...analysis.statistics.groups import Group
 from ...errors import BadParameter
 from ...io.tables.table import Table
-from .._design.design import Design, find_design
-from .._design.estimates import Comparison, Pair, Sample, compare
-from .._design.questions import Goal, Reading
-from ._warnings import warnings_about
-
-__all__ = ["Outcomes", "read_outcomes"]
+from ..design.design import Design, find_design
+from ..design.estimates import Comparison, Pair, Sample, compare
+from ..design.questions import Goal, Reading
+from .caveats import warnings_about
 
 
 @dataclass(frozen=True)

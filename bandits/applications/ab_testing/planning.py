@@ -7,13 +7,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from ..._text.numbers import rate_text
-from ..._text.tables import Parts, TextTable
-from ..._text.wording import count
+from ...text.numbers import rate_text
+from ...text.tables import Parts, TextTable
+from ...text.wording import count
 from .methods import compare_methods, days_needed
 from .traffic import Plan
-
-__all__ = ["forecast_of", "forecast_parts"]
 
 
 def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:

@@ -17,8 +17,6 @@ from ...numerics.binomials import binomials, chance_best
 from ...numerics.streams import Streams
 from .z_test import check_alpha, z_scores
 
-__all__ = ["History", "Plan", "Split", "equal_split", "play", "thompson", "top_two"]
-
 
 @dataclass(frozen=True)
 class Plan:

@@ -6,12 +6,10 @@ import math
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from ..._text.numbers import for_json, rounded_up
-from ..._text.tables import Parts, TextTable
-from ..._text.wording import MOST_NAMED, count, listed, some
 from ...analysis.statistics.groups import split_p
-
-__all__ = ["Variant", "Verdict", "p_text"]
+from ...text.numbers import for_json, rounded_up
+from ...text.tables import Parts, TextTable
+from ...text.wording import MOST_NAMED, count, listed, some
 
 LEAST_P = 0.001  # below this p-value, there is a sample ratio mismatch
 MOST_TIMES = 20  # as many visitors again as there were: nobody waits so long

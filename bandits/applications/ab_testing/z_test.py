@@ -23,8 +23,6 @@ from scipy.special import ndtri
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray, IntArray
 
-__all__ = ["always_valid", "check_alpha", "group_sequential", "sample_size_factor", "visitors_needed", "z_scores"]
-
 POWER = 0.8  # with which a test of the length that we name finds a difference
 
 

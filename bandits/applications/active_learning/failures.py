@@ -12,17 +12,15 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.tables import Parts, TextTable
-from ..._text.wording import count, listed, shortened
 from ...errors import BadParameter
 from ...io.tables.files import read_table
 from ...numerics.streams import Streams
 from ...protocol import IntArray, Problem
 from ...simulation.specs import agent
+from ...text.tables import Parts, TextTable
+from ...text.wording import count, listed, shortened
 from .guesses import Guesses, read_guesses
 from .patterns import groups_of, links_between, most_by_chance, typical
-
-__all__ = ["FailureResult", "Kind", "failures"]
 
 NEIGHBOURS = 10
 

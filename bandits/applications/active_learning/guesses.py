@@ -7,14 +7,12 @@ from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ...errors import BadParameter
 from ...io.tables.table import Table, as_text
+from ...numerics.arrays import BoolArray
 from ...protocol import FloatArray, IntArray
-from ._features import features_of, text_columns
-
-__all__ = ["Guesses", "read_guesses"]
+from .features import features_of, text_columns
 
 
 @dataclass(frozen=True, eq=False)
@@ -38,7 +36,7 @@ class Guesses:
     note: str | None = None
 
     @property
-    def checked(self) -> NDArray[np.bool_]:
+    def checked(self) -> BoolArray:
         """Which guesses somebody has checked, (K,)."""
         return ~np.isnan(self.wrong)
 

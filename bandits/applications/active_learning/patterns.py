@@ -9,12 +9,10 @@ from __future__ import annotations
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
+from ...numerics.arrays import BoolArray
 from ...numerics.neighbours import nearest
 from ...protocol import FloatArray, IntArray
-
-__all__ = ["groups_of", "links_between", "most_by_chance", "typical"]
 
 SHUFFLES = 200
 
@@ -35,7 +33,7 @@ def links_between(features: FloatArray, neighbours: int) -> Any:
     return one_way.minimum(one_way.T).tocsr()
 
 
-def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
+def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
     """Items of each group of errors, the largest group first.
 
     Args:
@@ -51,7 +49,7 @@ def groups_of(links: Any, wrong: NDArray[np.bool_]) -> list[IntArray]:
     return [errors[group == label] for label in np.argsort(-np.bincount(group), kind="stable")]
 
 
-def most_by_chance(links: Any, wrong: NDArray[np.bool_]) -> int:
+def most_by_chance(links: Any, wrong: BoolArray) -> int:
     """Threshold of a permutation test: the 95 % quantile of the largest group's size if errors lie at random."""
     draw = np.random.default_rng(0)
     sizes = [len(groups_of(links, draw.permutation(wrong))[0]) for _ in range(SHUFFLES)]

@@ -13,17 +13,15 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.numbers import count_text
-from ..._text.wording import count as counted
-from ..._text.wording import listed
 from ...errors import BadParameter
 from ...io.tables.files import read_table
 from ...numerics.leverage import chances, leverages, pivotal, polynomials, tree_order
 from ...numerics.streams import Streams
 from ...protocol import FloatArray
-from ._features import features_of
-
-__all__ = ["Prediction", "predict"]
+from ...text.numbers import count_text
+from ...text.wording import count as counted
+from ...text.wording import listed
+from .features import features_of
 
 SPARE = 1.5  # labels for each term of the polynomial
 HIGHEST = 10  # degree that is chosen by default

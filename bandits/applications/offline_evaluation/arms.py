@@ -13,13 +13,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._text.wording import listed, some
 from ...analysis.statistics.groups import Group, difference, interval
+from ...text.wording import listed, some
 from ..ab_testing.verdict import p_text
 from ..ab_testing.z_test import sample_size_factor
 from .phrases import Unit, longer
-
-__all__ = ["ArmComparison", "called", "compare_arms"]
 
 Row = Mapping[str, Any]
 

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ..._text.numbers import count_text, number
-
-__all__ = ["Unit", "longer"]
+from ...text.numbers import count_text, number
 
 MOST_TIMES = 100  # as long as the log is: nobody has a longer one
 

@@ -14,12 +14,10 @@ from typing import Any
 
 from scipy.special import ndtri
 
-from ..._text.wording import listed
 from ...analysis.results.log import Log
+from ...text.wording import listed
 from ..ab_testing.z_test import sample_size_factor
 from .phrases import Unit, longer
-
-__all__ = ["REPLAY", "SIMULATOR", "conclusions", "doubts", "rate_policies"]
 
 REPLAY, SIMULATOR = "replay", "simulator"  # titles of the environments
 

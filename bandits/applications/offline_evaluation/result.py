@@ -6,15 +6,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ..._text.tables import Parts, TextTable
-from ..._text.wording import count
 from ...analysis.results.log import Log
+from ...text.tables import Parts, TextTable
+from ...text.wording import count
 from ..ab_testing.verdict import p_text
 from .arms import ArmComparison, called, is_adaptive
 from .phrases import Unit
 from .policies import conclusions, doubts
-
-__all__ = ["LEAST_ROUNDS", "ClickResult"]
 
 MOST_ARMS = 12  # that a table shows
 MOST_NAMED = 5  # of the columns that were left out

@@ -16,14 +16,12 @@ from ...numerics.streams import Streams
 from ...runs.in_process import play_here
 from ...simulation.experiment import Experiment
 from ...simulation.specs import Spec, agent, environment
-from .._design.design import Design
-from .._design.questions import Reading
-from ._log_design import ask_for_action, check_roles, design_effect, log_design, rewritten, with_design
+from ..design.design import Design
+from ..design.questions import Reading
 from .arms import compare_arms
+from .log_design import ask_for_action, check_roles, design_effect, log_design, rewritten, with_design
 from .policies import REPLAY, SIMULATOR, rate_policies
 from .result import LEAST_ROUNDS, ClickResult
-
-__all__ = ["ClickStudy", "clicks"]
 
 # Two settings of each policy that learns from features: one alone could make the better policy look worse.
 FOR_VISITORS = (

@@ -14,8 +14,6 @@ from ...protocol import Problem
 from ...simulation.loop import MIN_LANES
 from .knowledge import is_array, is_plain, put, take
 
-__all__ = ["Absence", "with_more_arms", "with_room"]
-
 
 class Absence:
     """Sleeping arms: lets an agent choose without some arms.

@@ -11,9 +11,7 @@ from ...numerics.philox import Key
 from ...numerics.streams import Streams
 from ...protocol import Abilities
 from ...simulation.state import is_deterministic, leaves
-from ._batches import Requests
-
-__all__ = ["Chances"]
+from .batches import Requests
 
 ELSEWHERE = 2**31  # the first of the replications whose random numbers nobody plays with
 

@@ -23,8 +23,6 @@ from ...errors import PolicyFileError, StoreError
 from ...io.store.cache import remove_leftovers
 from ...io.store.disk import Disk
 
-__all__ = ["read", "write"]
-
 Arrays = Mapping[str, NDArray[Any]]
 
 FORMAT = 1

@@ -20,8 +20,6 @@ from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...simulation.state import Leaf, leaves
 
-__all__ = ["FORMER_DEFAULTS", "difference", "is_array", "is_plain", "put", "renamed", "take", "wipe"]
-
 FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
 FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
 

@@ -12,8 +12,6 @@ from ...errors import BadParameter
 from ...protocol import FloatArray, Problem
 from ...simulation.loop import MIN_LANES
 
-__all__ = ["arms_of", "budgets_of", "check_reward", "check_whole", "context_of", "observed", "repeated", "spent"]
-
 _MOST = 1e6  # of a feature: sums of squares of larger ones have no digits left for the others
 
 

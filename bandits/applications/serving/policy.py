@@ -28,17 +28,15 @@ from ...protocol import Abilities, Problem, method
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from ...version import __version__
-from ._batches import Choices, Contexts, Requests, contexts_of, logged_arms, outcomes_of, rounds_of
-from ._rows import Row, has_table_for, with_encoder
-from ._served import ServedAgent
 from .arms import with_more_arms, with_room
+from .batches import Choices, Contexts, Requests, contexts_of, logged_arms, outcomes_of, rounds_of
 from .chances import Chances
 from .file import read, write
 from .knowledge import FORMER_DEFAULTS, difference, is_array, is_plain, put, renamed, take
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
 from .problem import check, check_training, described, of_known_noise, problem_of
-
-__all__ = ["Choice", "Policy"]
+from .rows import Row, has_table_for, with_encoder
+from .served import ServedAgent
 
 
 class Choice(NamedTuple):

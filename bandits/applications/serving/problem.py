@@ -14,8 +14,6 @@ from ...protocol import Context, Problem, method
 from ...registry import lookup
 from ...simulation.specs import Spec, plain
 
-__all__ = ["check", "described", "of_known_noise", "problem_of"]
-
 # the fields of a problem that a policy keeps, beside the context
 _ARRAYS = ("noise_sd", "observation_sd", "arm_values", "looks", "prices", "budgets")
 _FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists", "arm_groups", *_ARRAYS)

@@ -12,10 +12,8 @@ from threading import Event
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ._output import value_in
-from ._process import output_of, words_of
-
-__all__ = ["Command"]
+from .output import value_in
+from .process import output_of, words_of
 
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 

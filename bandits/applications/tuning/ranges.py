@@ -10,8 +10,6 @@ from typing import Any
 
 from ...errors import BadParameter
 
-__all__ = ["Range", "ranges_of"]
-
 WIDE = 100.0  # an interval that covers this factor is searched by powers of ten
 DIGITS = 6  # significant digits of a real value
 

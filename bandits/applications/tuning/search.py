@@ -22,13 +22,11 @@ from typing import Any, Literal
 from ...analysis.statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
 from ...errors import BadParameter, in_one_line
 from ...simulation.specs import Spec, agent
-from ._folder import COLUMNS, SearchFolder, is_of_first_format
-from ._items import ITEM, ItemPlanner, described, listed
-from ._planner import Planner
-from ._result import SearchResult, Try, luck, summarised
+from .folder import COLUMNS, SearchFolder, is_of_first_format
+from .items import ITEM, ItemPlanner, described, listed
+from .planner import Planner
 from .ranges import ranges_of
-
-__all__ = ["SearchResult", "Try", "goal_of", "luck", "search"]
+from .result import SearchResult, Try, summarised
 
 FIRST = 5  # tries that may all fail before the search gives up
 AGAIN = 2**31  # seeds from here on are for trying the winner again

@@ -2,7 +2,7 @@
 
 Its arms are the trials of a neural experiment. To play one is to run its next replication, and the reward is a metric.
 The result is an ordinary run folder, in which good trials have more replications than bad ones.
-An optimiser or ASHA instead proposes trials from ranges: see `_trial_search`.
+An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 """
 
 from __future__ import annotations
@@ -31,9 +31,7 @@ from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, alike, written
 from ..serving.policy import Policy
-from ._trial_search import Objective, proposes_trials, search_trials
-
-__all__ = ["Tuned", "tune"]
+from .trial_search import Objective, proposes_trials, search_trials
 
 LOOKS = 10  # how often an agent without phases sees new results
 

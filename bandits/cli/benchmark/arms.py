@@ -7,11 +7,9 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.tables import print_table
 from ...simulation.specs import agent, environment
+from ...text.tables import print_table
 from .rounds import median_nanoseconds, one_batch
-
-__all__ = ["measure_arms", "print_arms_bench"]
 
 _USUAL = ("ucb1", "kl_ucb", "bayes_ucb", "thompson_beta", "imed", "moss")
 _ARMS = (250, 1000, 4000)

@@ -18,18 +18,16 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from ..._text.installing import install_command
-from ..._text.numbers import number
-from ..._text.tables import print_table
-from ..._text.terminal import say
 from ...errors import UsageError, in_one_line
 from ...neural.devices import device_for, need_torch
 from ...neural.experiment import trial
 from ...neural.trial_cells import TrialCell
 from ...neural.trial_job import TrialJob
 from ...scheduler.settings import Settings
-
-__all__ = ["BUSY_TARGET", "RATIO_TARGET", "SIZES", "busy_share", "measure_neural", "print_neural_bench"]
+from ...text.installing import install_command
+from ...text.numbers import number
+from ...text.tables import print_table
+from ...text.terminal import say
 
 RATIO_TARGET, BUSY_TARGET = 5.0, 0.8
 SIZES = {"cpu": (64, 20), "cuda": (1024, 200)}  # seeds and steps: the smoke size, and the full one

@@ -1,6 +1,6 @@
 """Measure the engine on this machine: nanoseconds per run-step beside the floor, the cost of the random numbers alone.
 
-With many features, arithmetic takes the time, and the floor is one replication in NumPy with BLAS (`_with_blas`).
+With many features, arithmetic takes the time, and the floor is one replication in NumPy with BLAS (`with_blas`).
 
 Every workload is played as a long run plays it, with its environment and 200 checkpoints. Loop and floor take turns,
 CPU time counts, and the median of the repeats is reported. Quote the ratio: it travels between machines better than
@@ -18,16 +18,14 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.tables import print_table
 from ...errors import UnknownName, did_you_mean
 from ...numerics.philox import NORMAL_SERIES, UNIFORM_SERIES
 from ...numerics.streams import Streams, fill_normal_series, fill_uniform_series
 from ...simulation.experiment import Experiment
 from ...simulation.job import SimulationJob
 from ...simulation.specs import Spec
+from ...text.tables import print_table
 from .workloads import MANY_ARMS, WORKLOADS, Workload
-
-__all__ = ["measure", "median_nanoseconds", "one_batch", "print_bench"]
 
 Work = tuple[Callable[[], Any], int]  # what to time, and how many run-steps it is
 

@@ -11,9 +11,7 @@ from functools import partial
 import numpy as np
 
 from ...simulation.specs import Spec, agent, environment
-from . import _with_blas
-
-__all__ = ["MANY_ARMS", "WORKLOADS", "Workload"]
+from . import with_blas
 
 MANY_ARMS = 100
 
@@ -69,7 +67,7 @@ def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Worklo
     """A linear agent on ten arms, for one period between factorisations, beside the NumPy loop of its kind."""
     disjoint = agent_name == "linucb_disjoint"
     world = environment("linear", n_arms=10, n_features=d, shared=disjoint)
-    loop = partial(_with_blas.linucb, disjoint=disjoint) if "ucb" in agent_name else partial(_with_blas.lin_ts)
+    loop = partial(with_blas.linucb, disjoint=disjoint) if "ucb" in agent_name else partial(with_blas.lin_ts)
     what = f"{what}, K = 10, d = {d}"
     return Workload(name, what, agent(agent_name), world, at_most=(2, 1000), with_blas=partial(loop, d, 10))
 

@@ -27,8 +27,6 @@ from ...errors import PluginError, in_one_line
 from ...registry import PLUGIN_MODULE
 from .sources import Source, local_sources
 
-__all__ = ["Plugin", "load_plugin", "make_importable", "plugins", "remove_copies"]
-
 _log = logging.getLogger(__name__)
 
 # Machines may share a temporary folder, and none knows the processes of another.

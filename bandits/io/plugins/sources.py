@@ -21,10 +21,8 @@ from functools import cache, cached_property
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
-from ..._checkout import CHECKOUT, FOLDERS, PACKAGE
+from ...checkout import CHECKOUT, FOLDERS, PACKAGE
 from ...errors import PluginError
-
-__all__ = ["Source", "engine_digest", "is_installed", "loaded_modules", "local_sources"]
 
 _HOMES = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
 _CODE = (".py", *EXTENSION_SUFFIXES)

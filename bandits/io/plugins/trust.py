@@ -20,8 +20,6 @@ from typing import Any
 from ...errors import PluginError, RunFolderError
 from .files import load_plugin, plugins
 
-__all__ = ["load_plugins_of", "signature"]
-
 _KEY_BYTES = 32
 
 

@@ -18,8 +18,6 @@ from ...registry import PLUGIN_MODULE, Entry, Kind, offer, registered
 from .files import Plugin, load_plugin, make_importable, plugins
 from .sources import Source, is_installed, loaded_modules
 
-__all__ = ["NOTHING", "UserCode", "definitions", "user_code"]
-
 
 @dataclass(frozen=True)
 class Definition:

@@ -12,8 +12,6 @@ import uuid
 from contextlib import suppress
 from pathlib import Path
 
-__all__ = ["cache_folder", "remove_leftovers", "write_whole"]
-
 STALE_S = 86_400.0
 
 

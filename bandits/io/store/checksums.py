@@ -16,8 +16,6 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-__all__ = ["as_numpy", "column_crc32", "in_one_piece", "verified", "with_checksum"]
-
 
 def with_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Facts with a checksum over all of them."""

@@ -16,8 +16,6 @@ from pathlib import Path
 
 from .cache import temporary_path
 
-__all__ = ["Disk"]
-
 _PAUSES_S = (0.01, 0.05, 0.25, 1.0)
 
 

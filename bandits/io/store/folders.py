@@ -15,8 +15,6 @@ from pyarrow import fs
 from ...errors import RunFolderError, StoreError
 from .disk import Disk
 
-__all__ = ["Folder", "FolderInUse", "reason"]
-
 
 class FolderInUse(RunFolderError):
     """Another process writes to the folder."""

@@ -6,17 +6,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 import numpy as np
-from numpy.typing import NDArray
 
-from ...numerics._slopes import log_slopes
-from ...numerics.arrays import FloatArray, IntArray
-
-__all__ = ["Outline", "last_decades"]
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
+from ...numerics.slopes import log_slopes
 
 
-def last_decades(t: IntArray, decades: float = 1.0) -> NDArray[np.bool_]:
+def last_decades(t: IntArray, decades: float = 1.0) -> BoolArray:
     """Which of the recorded rounds, (C,), lie in the last decades before the horizon."""
-    late: NDArray[np.bool_] = t >= t[-1] / 10**decades
+    late: BoolArray = t >= t[-1] / 10**decades
     return late
 
 

@@ -28,21 +28,6 @@ import pyarrow.parquet as pq
 from .checksums import as_numpy, column_crc32, in_one_piece, verified, with_checksum
 from .outline import Outline
 
-__all__ = [
-    "UNREADABLE",
-    "Part",
-    "Rows",
-    "column",
-    "encode",
-    "facts_of",
-    "flat",
-    "identity",
-    "missing_ranges",
-    "part_name",
-    "stored_outline",
-    "without_overlaps",
-]
-
 UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # what reading a damaged file may raise
 # Columns that earlier releases did not log, in cells with the same keys: one cell can have parts with and without them.
 LATER_COLUMNS = frozenset({"optimal", "optimal_sd", "optimal_quantile", "simple_regret"})

@@ -38,20 +38,8 @@ import pyarrow.compute as pc
 from ...errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError
 from .folders import Folder, FolderInUse, reason
 from .outline import Outline
-from .parts import UNREADABLE, Part, Rows, encode, facts_of, missing_ranges, part_name, stored_outline, without_overlaps
-from .run_json import SCHEMA_VERSION, as_run_json, read_run_json
-
-__all__ = [
-    "SCHEMA",
-    "SCHEMA_VERSION",
-    "Part",
-    "RunFolder",
-    "encode",
-    "facts_of",
-    "missing_ranges",
-    "warn_of_failures",
-    "why_empty",
-]
+from .parts import UNREADABLE, Part, Rows, encode, part_name, stored_outline, without_overlaps
+from .run_json import as_run_json, read_run_json
 
 SCHEMA = pa.schema(  # of the log of a neural run
     [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]

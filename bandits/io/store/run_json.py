@@ -11,8 +11,6 @@ from ...errors import RunFolderError
 from .checksums import verified, with_checksum
 from .folders import Folder, reason
 
-__all__ = ["SCHEMA_VERSION", "as_run_json", "read_run_json"]
-
 SCHEMA_VERSION = 1
 
 _FACTS = {

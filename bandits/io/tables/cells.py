@@ -11,8 +11,6 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-__all__ = ["Number", "is_missing", "numbers_in", "value_of"]
-
 # Words for a missing number. In a column of words they are words: an arm may be called None.
 MISSING = {
     "", "-", "--", "–", "—", "?", "na", "n/a", "n.a.", "nan", "null", "none", "nil", "(null)", r"\n", "#n/a", "#na",

@@ -11,8 +11,6 @@ import numpy as np
 
 from .cells import FACTORS, Number, is_missing, numbers_in, value_of
 
-__all__ = ["MOST_CHOICES", "cleaned", "is_lists", "is_number", "is_words", "with_plain_types"]
-
 MOST_CHOICES = 1000  # different words of a column, which are told apart
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # most cells of a long column; one of each kind shows all
 UNCLEAR = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"

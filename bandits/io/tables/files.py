@@ -14,15 +14,13 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter, in_one_line
-from ._labels import labels_of
 from .columns import cleaned, is_number, is_words, with_plain_types
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
+from .labels import labels_of
 from .layout import numbers_rows, only_rows, rows_of_data, unique
 from .size import check_size, out_of_memory
 from .table import Table, as_text
-
-__all__ = ["content_of", "is_file", "read_table", "with_digest"]
 
 
 def is_file(data: Any) -> bool:

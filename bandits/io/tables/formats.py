@@ -14,15 +14,14 @@ import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ._json import frame_of_json
-from ._workbooks import ZIP, Sheet, is_workbook, sheets_of
 from .frames import pandas_frame
+from .json_files import frame_of_json
 from .layout import Head, head_of, is_empty
 from .logs import frame_of_log, is_arrays
 from .size import check_size
-from .text import in_utf8, parse_text, rows_of_text
-
-__all__ = ["Raw", "raw_table", "rows_in", "unpacked"]
+from .text import parse_text, rows_of_text
+from .text_encodings import in_utf8
+from .workbooks import ZIP, Sheet, is_workbook, sheets_of
 
 PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
 PART = 1 << 24  # bytes that are unpacked at once

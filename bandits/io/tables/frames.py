@@ -11,8 +11,6 @@ import numpy as np
 
 from ..store.cache import cache_folder, write_whole
 
-__all__ = ["digest_of", "is_frame", "keep", "pandas_frame", "path_in_cache"]
-
 
 def is_frame(data: Any) -> bool:
     """Whether it is a data frame: those of pandas, polars and Arrow all export an Arrow stream."""

@@ -12,10 +12,8 @@ from typing import Any
 
 import numpy as np
 
-from ..._text.wording import count, shortened
+from ...text.wording import count, shortened
 from .cells import is_missing, numbers_in
-
-__all__ = ["MORE_CELLS", "Head", "head_of", "is_empty", "numbers_rows", "unique", "without_foot"]
 
 Row = Sequence[Any]
 

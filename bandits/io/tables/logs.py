@@ -24,11 +24,9 @@ from typing import Any
 
 import numpy as np
 
-from ._events import Arm, Event, frame_of_events
-from ._wabbit import features_in, is_wabbit, read_dsjson, read_wabbit
+from .events import Arm, Event, frame_of_events
 from .size import LOG_TIMES, check_size
-
-__all__ = ["frame_of_feedback", "frame_of_log", "is_arrays"]
+from .wabbit import features_in, is_wabbit, read_dsjson, read_wabbit
 
 YAHOO = re.compile(r"\d+ \S+ [01] \|user ")
 SAMPLE = 1 << 16

@@ -10,8 +10,6 @@ from .cells import numbers_in, value_of
 from .files import content_of
 from .formats import rows_in
 
-__all__ = ["ENDINGS", "read_numbers"]
-
 # by which the command line knows a file's name from numbers
 ENDINGS = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods", ".parquet", ".feather", ".arrow", ".gz", ".zip")
 

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from ...numerics.memory import memory
 
-__all__ = ["MOST_TIMES", "check_size"]
-
 # Measured by benchmarks/table_memory.py
 MOST_TIMES = 6  # memory that a usual table takes while it is read, in sizes of the unpacked file
 PER_CELL = 36  # bytes, which count where cells are short

@@ -17,8 +17,6 @@ from .cells import is_missing, numbers_in
 from .columns import MOST_CHOICES, cleaned, is_lists, is_words
 from .times import time_readings, times_in
 
-__all__ = ["Table", "as_text", "standardised"]
-
 REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
 YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false": 0.0, "f": 0.0}
 

@@ -10,11 +10,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ._encodings import in_utf8
 from .layout import MORE_CELLS, Head, head_of
 from .size import check_size
-
-__all__ = ["frame_of_text", "in_utf8", "rows_of_text"]
 
 SAMPLE = 1 << 16  # characters that show how a file is written
 MOST_ROWS = 100  # of this sample

@@ -9,10 +9,8 @@ from typing import Any
 import numpy as np
 
 from ...protocol import FloatArray
-from ._dates import looks_like_date, readings_of
 from .cells import is_missing
-
-__all__ = ["MONTHS", "WEEKDAYS", "clock", "times_in"]
+from .dates import looks_like_date, readings_of
 
 SAMPLE = 200  # different cells that show whether a column holds dates
 WEEKDAYS = tuple(calendar.day_name)

@@ -12,8 +12,6 @@ from ..devices import number_type
 from ..errors import AdapterError
 from .folder import Pipeline, locate
 
-__all__ = ["Adapter", "freeze"]
-
 
 class Adapter:
     """A pipeline of diffusers behind the interfaces of samplers. Its codec is the pipeline's VAE.

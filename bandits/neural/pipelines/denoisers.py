@@ -24,8 +24,6 @@ from .stable_diffusion import StableDiffusion
 from .stable_diffusion_3 import StableDiffusion3
 from .stable_diffusion_xl import StableDiffusionXL
 
-__all__ = ["Denoiser", "FlowDenoiser", "FlowEps", "adapter_for", "load"]
-
 _BY_CLASS = {  # by the class of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
     "StableDiffusionXLPipeline": StableDiffusionXL,
     "StableDiffusion3Pipeline": StableDiffusion3,

@@ -12,8 +12,6 @@ import torch
 from ..errors import AdapterError
 from .folder import from_transformers, loading, locate
 
-__all__ = ["INDEX", "Encoder", "digest_of", "load"]
-
 INDEX = "config.json"
 FILES = ("config.json", "*.safetensors", "*.bin", "tokenizer*", "vocab*", "merges.txt")
 

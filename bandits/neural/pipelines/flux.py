@@ -15,8 +15,6 @@ from ..errors import AdapterError
 from .adapter import Adapter
 from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 
-__all__ = ["Flux", "Prompt", "time_shift"]
-
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 WORDS = 512  # tokens of a prompt, as the library has it
 SIDE = 128  # of the latents of the images that the library makes unasked

@@ -13,22 +13,6 @@ from typing import Any
 from ...errors import in_one_line
 from ..errors import AdapterError, WeightsNotFound
 
-__all__ = [
-    "Pipeline",
-    "check_parts",
-    "digest_of",
-    "expect",
-    "find",
-    "from_transformers",
-    "home_of",
-    "loading",
-    "locate",
-    "open_pipeline",
-    "quiet",
-    "settings_of",
-    "variant_in",
-]
-
 INDEX = "model_index.json"  # of a pipeline of diffusers; a model of transformers has config.json
 LIBRARIES = ("diffusers", "transformers", "stable_diffusion", None)  # that parts of a pipeline may come from
 

@@ -15,8 +15,6 @@ from .folder import INDEX, Pipeline, check_parts, digest_of, home_of, open_pipel
 from .schedule import noise_of
 from .stable_diffusion import read_scheduler, scheduler_in
 
-__all__ = ["PixelDiffusion"]
-
 PARTS = ("unet", "scheduler")
 
 

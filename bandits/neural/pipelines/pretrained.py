@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from ...scheduler.settings import Settings
     from ...simulation.specs import Spec
 
-__all__ = ["FAMILIES", "examine", "location_of", "remark"]
 
 LARGE = 256  # pixels on a side from which a CPU takes long
 FAMILIES = {

@@ -19,8 +19,6 @@ from torch import Tensor
 from ..checks import is_whole
 from ..errors import ScheduleError
 
-__all__ = ["PREDICTIONS", "Schedule", "ddim_step", "linear", "noise_of", "scaled_linear", "tweedie"]
-
 PREDICTIONS = ("epsilon", "v_prediction", "sample")
 
 

@@ -31,8 +31,6 @@ from .folder import Pipeline, check_parts, digest_of, loading, locate, open_pipe
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
-__all__ = ["Prompt", "StableCascade", "shifted_cosine"]
-
 PARTS = ("prior", "text_encoder", "tokenizer", "image_encoder", "feature_extractor", "scheduler")
 OTHERS = ("decoder", "vqgan", "previewer.safetensors")  # of the repository of the decoder
 CSD = "csd.pth"

@@ -18,8 +18,6 @@ from .adapter import Adapter
 from .folder import INDEX, Pipeline, check_parts, home_of, open_pipeline, quiet, settings_of
 from .schedule import PREDICTIONS, Schedule, noise_of
 
-__all__ = ["StableDiffusion", "read_scheduler", "scheduler_in"]
-
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
 BY_THE_WAY = ("architectures", "dtype", "torch_dtype", "transformers_version")  # says nothing of what a network is

@@ -15,8 +15,6 @@ from .flux import time_shift
 from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 from .stable_diffusion_xl import Words
 
-__all__ = ["StableDiffusion3"]
-
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 THIRD = ("text_encoder_3", "tokenizer_3")  # large, and the library does without
 

@@ -13,8 +13,6 @@ from ..errors import AdapterError
 from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
 from .stable_diffusion import StableDiffusion, read_scheduler, scheduler_in
 
-__all__ = ["StableDiffusionXL", "Words"]
-
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 SIZES = 6  # numbers that say how large an image was, where it was cut, and how large it shall be
 

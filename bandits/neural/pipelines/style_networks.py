@@ -20,8 +20,6 @@ from torch import Tensor, nn
 from ...errors import in_one_line
 from ..errors import AdapterError
 
-__all__ = ["load_csd", "load_previewer", "previewer"]
-
 NAMES = {  # of CLIP as OpenAI released it, and of the library transformers
     "class_embedding": "embeddings.class_embedding",
     "positional_embedding": "embeddings.position_embedding.weight",

@@ -15,8 +15,6 @@ from typing import Any
 from ...errors import BadParameter, did_you_mean
 from ...registry import lookup
 
-__all__ = ["Declared", "changed"]
-
 
 @dataclass(frozen=True)
 class Declared:

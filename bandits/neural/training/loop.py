@@ -24,8 +24,6 @@ from ..randomness import put_back, states
 from .model_files import read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
-__all__ = ["rate_at", "train", "untrained"]
-
 CHECKPOINT_S = 10.0
 
 

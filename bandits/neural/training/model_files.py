@@ -16,8 +16,6 @@ from ...errors import UsageError, in_one_line
 from ...io.store.cache import write_whole
 from ..errors import WeightsNotFound
 
-__all__ = ["damaged", "digest_of", "locked", "read_facts", "read_tensors", "write_tensors"]
-
 
 def write_tensors(path: Path, tensors: Mapping[str, Tensor], metadata: Mapping[str, str]) -> None:
     """Write tensors and metadata as safetensors, whole or not at all."""

@@ -29,8 +29,6 @@ from ..errors import NumericalError
 from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
 
-__all__ = ["Networks", "descend", "stages"]
-
 
 class Networks:
     """B networks of one architecture with weights of their own.

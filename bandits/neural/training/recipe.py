@@ -13,8 +13,6 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-__all__ = ["Data", "Draws", "Recipe", "held_out_gate", "mean_loss", "parts"]
-
 Data: TypeAlias = Tensor | tuple[Tensor, ...]
 
 

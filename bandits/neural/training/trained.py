@@ -35,8 +35,6 @@ from .loop import rate_at, train, untrained
 from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
-__all__ = ["Trained", "code_of", "is_trained", "kept_tensor", "obtain", "trained"]
-
 CPU = torch.device("cpu")
 
 

@@ -13,13 +13,10 @@ from ...errors import BanditsError, PlayError
 from ...io.store.cache import cache_folder
 from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
-from ...scheduler.jobs import Estimate, Job, Output
-from ...scheduler.replay import Replayed
+from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ..devices import describe, torch_device
 from ..trial_cells import TrainingCell
 from .declared import changed
-
-__all__ = ["TrainingJob"]
 
 _STEP_S = 0.01  # a guess, of the small models here
 

@@ -30,8 +30,6 @@ from .queues import ConstantDelayQueue, DelayedRewards, DelayQueue, RandomDelayQ
 from .round_state import RoundState
 from .schedule import Arrivals
 
-__all__ = ["DelayedAgent"]
-
 
 class DelayedAgent:
     """Wraps an agent so that it learns from delayed, batched or missing feedback.

@@ -14,8 +14,6 @@ from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
 from ..state import leaves, part
 
-__all__ = ["ArmReset"]
-
 
 class ArmReset:
     """Stores an agent's initial state, and restores it for arms that are replaced.

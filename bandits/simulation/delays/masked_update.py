@@ -18,14 +18,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
-from ...numerics.arrays import IntArray
+from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
 from ...protocol import Abilities, Agent, Feedback, Problem, method
 from ..state import Leaf, leaves, part
 
-__all__ = ["MaskedUpdate", "put_aside"]
-
-BoolArray = NDArray[np.bool_]
 Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
 
 

@@ -13,12 +13,10 @@ from typing import Any, NamedTuple, Protocol, runtime_checkable
 import numpy as np
 from numpy.typing import NDArray
 
-from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Stream
 from .schedule import Arrivals
-
-__all__ = ["ConstantDelayQueue", "DelayQueue", "DelayedRewards", "RandomDelayQueue"]
 
 
 class DelayedRewards(NamedTuple):
@@ -34,7 +32,7 @@ class DelayedRewards(NamedTuple):
     action: IntArray
     reward: FloatArray
     notes: Sequence[NDArray[Any]] = ()
-    arrived: NDArray[np.bool_] | None = None
+    arrived: BoolArray | None = None
     lanes: IntArray | None = None
 
 

@@ -13,8 +13,6 @@ from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
 from .masked_update import put_aside
 
-__all__ = ["RoundState"]
-
 
 class RoundState:
     """Saves the state of a round, and restores it before the delayed update.

@@ -22,8 +22,6 @@ from ...errors import BadParameter
 from ...io.tables.number_files import ENDINGS, read_numbers
 from ...numerics.arrays import FloatArray
 
-__all__ = ["Arrivals"]
-
 NEVER = 2**62  # later than any round
 
 

@@ -18,14 +18,12 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
+from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem
 from ...registry import register_agent
-
-__all__ = ["ForeignPolicy", "external_agent"]
 
 
 class ForeignPolicy(Protocol):
@@ -76,7 +74,7 @@ class _ForeignAgent:
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
         for b in np.flatnonzero(seen).tolist():
             self._policies[b].update(int(action[b]), float(feedback.reward[b]), **self._seen(self._learns, b))

@@ -19,14 +19,13 @@ from queue import SimpleQueue
 from typing import Any, Protocol
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
+from numpy.typing import ArrayLike
 
 from ...errors import UnsupportedProblem
+from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from .external_agent import registered, seeds_of
-
-__all__ = ["Optimiser", "OptimiserAgent", "external_optimiser"]
 
 Function = Callable[[ArrayLike], float]
 
@@ -91,7 +90,7 @@ class OptimiserAgent:
         """Tell all values."""
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: NDArray[np.bool_]) -> None:
+    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Tell the optimisers that ``seen`` marks."""
         for b in np.flatnonzero(seen).tolist():
             self._optimisers[b].tell(self.point[:, b].copy(), -float(feedback.reward[b]))

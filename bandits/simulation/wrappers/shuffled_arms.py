@@ -16,8 +16,6 @@ from ...numerics.streams import Streams
 from ...protocol import Agent, Feedback, Problem, method
 from ..validation import RoundValidator
 
-__all__ = ["Shuffled", "why_not_shuffled"]
-
 
 class Shuffled:
     """Wraps an agent so that it sees the arms in a random order.

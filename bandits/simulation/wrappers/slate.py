@@ -17,8 +17,6 @@ from ...protocol import Abilities, Feedback, Problem
 from ..delays.agent import learns_each
 from ..delays.masked_update import MaskedUpdate
 
-__all__ = ["SlateAgent"]
-
 _AS_THE_AGENT = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
 
 

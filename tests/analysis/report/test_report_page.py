@@ -12,7 +12,6 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, agent, environment
-from bandits._text.numbers import number
 from bandits.analysis.plots.bands import thinned
 from bandits.analysis.plots.heights import height_of
 from bandits.analysis.plots.theory import bound_name
@@ -23,6 +22,7 @@ from bandits.analysis.results.cells import by_environment
 from bandits.analysis.results.log import load
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
+from bandits.text.numbers import number
 
 HOSTILE = "<script>alert(1)</script>"
 BREAKOUT = '"></script><img src=x onerror=alert(2)>'

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pandas as pd
 import pytest
 
-from bandits._text.labels import split, tell_apart, wrapped
 from bandits.cli.tables import print_metrics
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import entries
+from bandits.text.labels import split, tell_apart, wrapped
 
 EXPERIMENTS = [
     entry.target

@@ -12,8 +12,8 @@ import pytest
 from scipy import stats
 
 from bandits import Context, Policy, Problem, agent, environment, evaluate_policy
-from bandits.applications.offline_evaluation._estimators import Terms, estimate, mean_of
-from bandits.applications.offline_evaluation._reward_model import cross_fitted
+from bandits.applications.offline_evaluation.estimators import Terms, estimate, mean_of
+from bandits.applications.offline_evaluation.reward_model import cross_fitted
 from bandits.errors import BadParameter
 
 N = 2000

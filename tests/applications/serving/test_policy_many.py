@@ -8,7 +8,7 @@ import pytest
 
 from bandits import Context, Policy, Problem, agent, environment
 from bandits.errors import BadParameter
-from bandits.numerics._consecutive_rounds import consecutive_rounds
+from bandits.numerics.consecutive_rounds import consecutive_rounds
 
 COINS = Problem(n_arms=3, reward_range=(0.0, 1.0))
 

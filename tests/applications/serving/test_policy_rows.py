@@ -10,7 +10,7 @@ import pyarrow as pa
 import pytest
 
 from bandits import Context, Policy, Problem, agent, environment
-from bandits.applications.serving._rows import Rows
+from bandits.applications.serving.rows import Rows
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.numerics.streams import Streams
 

@@ -6,7 +6,7 @@ import math
 
 import pytest
 
-from bandits.applications.tuning._asha import Asha, AshaOptions
+from bandits.applications.tuning.asha import Asha, AshaOptions
 from bandits.errors import BadParameter
 
 

@@ -17,9 +17,9 @@ import numpy as np
 import pytest
 
 from bandits import search
-from bandits.applications.tuning import _process
+from bandits.applications.tuning import process
 from bandits.applications.tuning.command import Command
-from bandits.cli._search_space import search_space
+from bandits.cli.search_space import search_space
 from bandits.errors import BadParameter
 
 posix = pytest.mark.skipif(sys.platform == "win32", reason="needs sh")
@@ -185,10 +185,10 @@ def test_children_end_with_the_search(tmp_path, name):
 
 def test_windows_keeps_backslashes_and_ends_children_by_taskkill(monkeypatch):
     """With the values that Windows gives; nothing is started."""
-    monkeypatch.setattr(_process, "sys", SimpleNamespace(platform="win32"))
+    monkeypatch.setattr(process, "sys", SimpleNamespace(platform="win32"))
     words = Command(r'"C:\My tools\train.exe" \\server\a.csv C:\runs\{lr}').words(lr=1)
     assert words == [r"C:\My tools\train.exe", r"\\server\a.csv", r"C:\runs\1"]
-    assert _process.as_typed(words) == r'"C:\My tools\train.exe" \\server\a.csv C:\runs\1'
+    assert process.as_typed(words) == r'"C:\My tools\train.exe" \\server\a.csv C:\runs\1'
 
     def never_ends(timeout):
         raise subprocess.TimeoutExpired("train", timeout)

@@ -15,7 +15,7 @@ from scipy import stats
 from snippets import call
 
 from bandits import agent, search
-from bandits.applications.tuning._runner_up import runner_up
+from bandits.applications.tuning.runner_up import runner_up
 from bandits.errors import BadParameter, RunFolderError
 
 SKILL = {"a": 20, "b\nb": 24, "=c": 34, "d": 22, "e": 10}  # a prompt solves the items below this

@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from bandits import external_optimiser, search
-from bandits.applications.tuning._ranking import ranked
 from bandits.applications.tuning.ranges import ranges_of
+from bandits.applications.tuning.ranking import ranked
 from bandits.errors import BadParameter, RunFolderError
 
 RATES = {"a": 0.5, "b": 0.5, "c": 0.9, "d": 0.5, "e": 0.5}

@@ -14,13 +14,13 @@ import torch
 from neural_models import written_day
 
 from bandits import trial
-from bandits._text.installing import install_command
 from bandits.errors import BadParameter, UsageError
 from bandits.neural.errors import ShapeError
 from bandits.neural.methods.diffusion.constrained import series_metrics
 from bandits.neural.methods.diffusion.constrained.constraints import mean, ohlc
 from bandits.neural.methods.diffusion.constrained.projection import Constraints
 from bandits.neural.methods.diffusion.models.series import SERIES, load_series
+from bandits.text.installing import install_command
 
 
 @pytest.mark.parametrize("name", SERIES)

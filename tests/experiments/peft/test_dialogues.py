@@ -17,8 +17,8 @@ pytest.importorskip("peft", reason="peft is not installed: the extra neural has 
 from transformers import GPT2Config, GPT2Model, RobertaConfig, RobertaModel
 
 from bandits.neural.methods.language.encoders import PADDING, word_tokenizer
-from bandits.neural.methods.peft._personas import identify
 from bandits.neural.methods.peft.dialogues import read_questions, speakers
+from bandits.neural.methods.peft.personas import identify
 from bandits.neural.methods.peft.readers import Readers
 
 

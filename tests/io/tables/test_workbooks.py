@@ -5,8 +5,8 @@ import zipfile
 import openpyxl
 import pytest
 
-from bandits.io.tables._sheets import read_sheets
 from bandits.io.tables.files import read_table
+from bandits.io.tables.sheets import read_sheets
 
 
 def book_of(**sheets):

@@ -23,7 +23,6 @@ from ..theory import ONE, all_bounds, bound_line, bound_name, no_ratio, upper_li
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_against"]
 
 MOST_PANELS = 16
 DECADES = 1.5  # a logarithmic axis from this span on

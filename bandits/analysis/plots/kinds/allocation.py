@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...._text.numbers import number
 from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray, IntArray
+from ....text.numbers import number
 from ...results.cells import CellInfo
 from ...results.log import Log
 from ..bands import OF_SINGLES, at_round, check_band, explained
@@ -20,7 +20,6 @@ from ..style import bar_style, current, plain_text
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_allocation"]
 
 BOUND = "bound (asymptotic), c ln T"
 MOST_ARMS = 10  # more than these are pooled

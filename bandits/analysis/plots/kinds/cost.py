@@ -18,7 +18,6 @@ from ..style import plain_text
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["COMPARATORS", "draw_cost"]
 
 # Log columns in which an environment totals the cost of a comparator, what the legend calls it, and its dashes.
 COMPARATORS = {

@@ -23,7 +23,6 @@ from ..theory import stationary
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_difference"]
 
 _WAYS = "(above 0: worse; below: better)", "(above 0: better; below: worse)"
 

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...._text.wording import count
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
+from ....text.wording import count
 from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
 from ...results.tables import environment_notes
@@ -22,7 +22,6 @@ from ..theory import all_bounds, bound_line, bound_name, constants
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_distribution"]
 
 BINS = {1: 120, 2: 120, 3: 60}  # of a cloud, over the whole axis, by panels beside each other
 WIDE = 10.0  # largest over smallest median of a panel from which on the axes are logarithmic

@@ -19,8 +19,6 @@ from ..style import line_style, marker, plain_text
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_messages"]
-
 
 def draw_messages(
     opened: Log,

@@ -20,8 +20,6 @@ from .against import draw_against
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_regret"]
-
 
 def draw_regret(
     opened: Log,

@@ -14,8 +14,6 @@ from ..panels import Grid, log_axes, need_replications, time_axis
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_spreading"]
-
 
 def draw_spreading(
     opened: Log,

@@ -16,7 +16,6 @@ from ..style import line_style, plain_text, wrapped
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_gains"]
 
 _ROW, _LINE = 0.24, 0.11  # inches of a variant, and of each further line of its label
 _LETTERS = 44  # of a line of a label

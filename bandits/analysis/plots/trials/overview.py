@@ -8,17 +8,16 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from ...results.trial_log import NeuralLog
-from ...results.trials._search import ranking, winner_lines
 from ...results.trials.claims import in_one_sentence, outcomes_of
+from ...results.trials.search import ranking, winner_lines
 from ..style import plain_text
-from ._search import draw_settings
 from .pictures import draw_pictures, kept_by_task
 from .quality import draw_quality
+from .search import draw_settings
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_overview"]
 
 _LETTERS = 13  # to the inch, of the sentences above
 _LINE = 0.17  # inches

@@ -17,7 +17,6 @@ from ..style import wrapped
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_pictures", "kept_by_task"]
 
 Kept = Mapping[int, NDArray[np.float64]]  # a tensor of each replication
 Row = tuple[str, Sequence[int], Mapping[str, Kept]]  # task, replications, and the columns of the task

@@ -8,19 +8,18 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...._text.numbers import count_text, number
 from ....errors import NotLogged
+from ....text.numbers import count_text, number
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import by_task, method_of
 from ...results.trials.summaries import deciding
 from ...results.trials.variants import Variant
 from ..style import line_style, marker, plain_text, wrapped
-from ._axes import keep_within_share
+from .axes import keep_within_share
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_quality"]
 
 _GREY = "#7F7F7F"
 _APART = 0.012  # of the width, between methods

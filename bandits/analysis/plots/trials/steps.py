@@ -13,12 +13,11 @@ from ...results.trial_log import NeuralLog, TrialFacts
 from ...results.trials.claims import best_first
 from ...statistics.intervals import mean_interval
 from ..style import line_style, plain_text, wrapped
-from ._axes import keep_within_share
+from .axes import keep_within_share
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-__all__ = ["draw_steps"]
 
 MOST_NAMED = 12  # lines in a legend
 

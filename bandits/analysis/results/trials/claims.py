@@ -7,15 +7,13 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from ...._text.comparisons import claim_line, gain_text
-from ...._text.wording import count
+from ....text.comparisons import claim_line, gain_text
+from ....text.wording import count
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import grouped
 from .records import TrialRecords
 from .summaries import deciding
 from .variants import Variant, inside
-
-__all__ = ["Outcome", "by_task", "in_one_sentence", "method_of", "outcomes_of", "representatives"]
 
 _IN_WORDS = 3  # tasks whose outcomes fit into a sentence
 _IN_NUMBERS = 6  # tasks whose differences do

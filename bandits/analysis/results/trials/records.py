@@ -11,11 +11,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ....errors import DamagedPart, NotLogged, did_you_mean
-from ....io.store.run_folder import SCHEMA, RunFolder, facts_of
+from ....io.store.parts import facts_of
+from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
 from .variants import TrialFacts, Values, Variant, variants_of
-
-__all__ = ["TrialRecords"]
 
 
 @dataclass

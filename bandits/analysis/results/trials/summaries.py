@@ -19,8 +19,6 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-__all__ = ["best", "comparisons", "deciding", "direction", "ranked", "summary"]
-
 _COLUMNS = ["cell", "trial", "task", "metric", "step", "replications", "items", "networks", "mean", "low", "high"]
 _COLUMNS += ["sd", "median", "shared", "count", "seconds"]
 _WELL_KNOWN = ("reward", "accuracy", "psnr", "ssim")  # in this order they say most

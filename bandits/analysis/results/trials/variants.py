@@ -22,8 +22,6 @@ from ...statistics.crossed import crossed_mean
 from ...statistics.intervals import Method, mean_interval
 from ..grouping import grouped
 
-__all__ = ["LISTS", "READINGS", "TrialFacts", "Values", "Variant", "inside", "parameter", "references", "variants_of"]
-
 
 @dataclass(frozen=True)
 class TrialFacts:

@@ -19,8 +19,6 @@ from torch.nn.functional import normalize
 
 from bandits.neural.noise import Noise
 
-__all__ = ["FUNCTIONS", "Context", "draw_contexts", "subspace"]
-
 FUNCTIONS = ("linear", "affine", "relu", "cosine")
 
 

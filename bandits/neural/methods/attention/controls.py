@@ -8,8 +8,6 @@ from torch import Tensor
 from .contexts import Context
 from .window import attend
 
-__all__ = ["cross_validated", "least_squares"]
-
 _KAPPAS = tuple(0.5 * 1.6**i for i in range(14))  # 0.5 to 225
 
 

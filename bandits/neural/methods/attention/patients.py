@@ -13,8 +13,6 @@ from bandits.neural.noise import Noise
 
 from .contexts import Context
 
-__all__ = ["HELD_OUT", "Patients"]
-
 HELD_OUT = 142
 
 

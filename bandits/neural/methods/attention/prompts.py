@@ -20,8 +20,6 @@ import torch
 from torch import Tensor, nn
 from torch.nn.functional import pad
 
-__all__ = ["Prompted", "small_gpt2"]
-
 
 class Prompted(nn.Module):
     """A transformer between two linear layers, one that writes tokens and one that reads the answer.

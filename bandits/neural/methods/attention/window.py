@@ -26,8 +26,6 @@ from bandits.neural.training.networks import Networks, descend
 
 from .contexts import Context
 
-__all__ = ["LinearAttention", "SoftmaxAttention", "Window", "attend", "learn", "projection_error"]
-
 
 def attend(x: Tensor, y: Tensor, key: Tensor) -> Tensor:
     """Mean of the labels y (..., n), weighted by the softmax of x.key, with x (..., n, d) and key = M q (..., d)."""

@@ -16,8 +16,6 @@ import numpy as np
 from scipy.optimize import minimize_scalar
 from scipy.special import gammaln, ive
 
-__all__ = ["best_kappa", "exponent", "flattening", "risk", "variance"]
-
 
 def flattening(d: int, kappa: float) -> float:
     """A = I_{d/2}(kappa) / I_{d/2-1}(kappa), the mean length of von Mises and Fisher."""

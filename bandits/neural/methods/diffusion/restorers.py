@@ -17,17 +17,6 @@ if TYPE_CHECKING:
 
     from .models.sampler import Restored
 
-__all__ = [
-    "OPERATORS",
-    "OWN",
-    "OWN_OPERATORS",
-    "PIXEL",
-    "TAKES",
-    "on_pixels",
-    "options_of",
-    "register_operator",
-    "register_restorer",
-]
 
 F = TypeVar("F", bound=Callable[..., Any])
 

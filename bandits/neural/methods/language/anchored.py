@@ -23,8 +23,6 @@ from torch import Tensor, nn
 from .masked_diffusion import surprise, without_mask
 from .transformer import Blocks
 
-__all__ = ["Anchored", "anchored_loss", "rare_tokens", "warmed"]
-
 
 class Anchored(nn.Module):
     """Anchor network and denoiser.

@@ -11,8 +11,6 @@ import numpy as np
 
 from bandits.numerics.arrays import FloatArray, IntArray
 
-__all__ = ["Star", "surprise_of_tables"]
-
 _TOKENS = 6
 _LEAVES = 4
 _SMOOTHING = 0.5

@@ -8,8 +8,6 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-__all__ = ["WIDTH", "Classifier", "small_transformer", "with_lora", "word_tokenizer"]
-
 WIDTH = 32  # of small transformers
 PADDING = -1  # in place of a token, after the end of a text
 

@@ -18,8 +18,6 @@ from bandits.neural.errors import TokenError
 
 from .masked_diffusion import Denoiser, earlier, substitute, surprise
 
-__all__ = ["Language", "anchored_bound", "bound", "sampled"]
-
 Text = tuple[int, ...]
 
 

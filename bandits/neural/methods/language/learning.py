@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 
     from .texts import Texts
 
-__all__ = ["Wanted", "fit", "judge", "write"]
 
 _AT_ONCE = 2**28  # logits of a replication: 1 GiB
 _APPEARS_IN = 64  # steps, at most, in which masked diffusion writes a text

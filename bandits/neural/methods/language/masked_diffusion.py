@@ -25,8 +25,6 @@ from torch import Tensor
 
 from bandits.errors import BadParameter
 
-__all__ = ["Denoiser", "drawn", "earlier", "hide", "substitute", "surprise", "unmask", "without_mask"]
-
 Denoiser = Callable[[Tensor], Tensor]
 
 _NEVER = -1e6  # log-probability of the mask: a text has none

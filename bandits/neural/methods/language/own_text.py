@@ -13,8 +13,6 @@ from .predictors import load_tokenizer
 from .subjects import whole_text
 from .texts import Tokens, characters, manual
 
-__all__ = ["tokens_of"]
-
 
 @lru_cache(maxsize=2)
 def tokens_of(text: str, text_digest: str, model: str, weights: str) -> Tokens:

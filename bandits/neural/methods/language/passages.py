@@ -13,8 +13,6 @@ from bandits.errors import BadParameter
 if TYPE_CHECKING:
     from bandits.neural.noise import Noise
 
-__all__ = ["Passages", "cut", "draw", "split"]
-
 
 class Passages(NamedTuple):
     """N passages of L tokens.

@@ -20,18 +20,6 @@ from .encoders import WIDTH, word_tokenizer
 from .passages import cut
 from .subjects import subjects
 
-__all__ = [
-    "Predictor",
-    "check_predicts",
-    "check_tokens",
-    "finds_hidden_words",
-    "load_model",
-    "load_tokenizer",
-    "questions",
-    "read_passages",
-    "small_model",
-]
-
 _APART = 4  # of every so many tokens one is hidden
 
 

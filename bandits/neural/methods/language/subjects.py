@@ -11,8 +11,6 @@ from pathlib import Path
 
 from bandits.errors import BadParameter
 
-__all__ = ["MODULES", "digest_of", "digest_of_text", "subjects", "texts_in", "whole_text"]
-
 MODULES = (
     "asyncio",
     "email",

@@ -15,8 +15,6 @@ from torch import Tensor
 
 from bandits.neural.noise import Noise
 
-__all__ = ["Pieces", "RareWord", "Texts", "Tokens", "characters", "manual"]
-
 _AT_ONCE = 2**24  # counts of pairs
 
 

@@ -8,8 +8,6 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-__all__ = ["Autoregressive", "Blocks", "Denoising"]
-
 HEADS = 4  # of attention in small networks
 
 

@@ -1,6 +1,6 @@
 """Response selection in persona dialogues, as in ConvAI2: which of several replies was the speaker's.
 
-Each speaker is one task; `_personas` has the format of the file. The model does not read the persona: that is what is
+Each speaker is one task; `personas` has the format of the file. The model does not read the persona: that is what is
 to be learnt. It reads a candidate reply after as much of the most recent context as fits.
 
 References:
@@ -22,10 +22,8 @@ from bandits.errors import BadParameter
 from bandits.neural.methods.language.encoders import PADDING
 from bandits.neural.noise import Noise
 
-from ._personas import Turn, read_speakers
+from .personas import Turn, read_speakers
 from .readers import Readers
-
-__all__ = ["Replies", "draw_speakers", "questions", "speakers"]
 
 _HELD_OUT = 4  # one in so many questions
 _LEAST = 2 * _HELD_OUT  # questions to a speaker

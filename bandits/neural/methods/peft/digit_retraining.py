@@ -27,8 +27,6 @@ from bandits.neural.training.networks import Networks, descend, stages
 
 from .digit_tasks import TaskSet
 
-__all__ = ["accuracy", "digit_networks", "fine_tune", "last_layer_ml", "lora_ml", "reptile", "standard_retraining"]
-
 Weights = Mapping[str, Tensor]  # of each task, by name: (B, T, ...)
 _SHARED: Weights = {}
 

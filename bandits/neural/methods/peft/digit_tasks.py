@@ -23,8 +23,6 @@ from bandits.neural.noise import Noise
 
 from ..diffusion.models.data import small_digits
 
-__all__ = ["Suite", "TaskSet", "conflicting", "few_shot", "pairs"]
-
 _TRAIN = 1200  # images to learn from; the other 597 are for the test
 
 

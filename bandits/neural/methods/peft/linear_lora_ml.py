@@ -26,8 +26,6 @@ from bandits.neural.noise import Noise
 
 from .linear_tasks import Statistics
 
-__all__ = ["Retrained", "fine_tune", "fine_tuning_rank", "least_squares", "lora_ml", "remarks", "standard_retraining"]
-
 
 @dataclass(frozen=True)
 class Retrained:

@@ -19,8 +19,6 @@ from torch import Tensor
 from bandits.neural import checks
 from bandits.neural.noise import Noise
 
-__all__ = ["LinearTasks", "Statistics", "draw_tasks", "observe", "population"]
-
 _BLOCK = 1000  # samples drawn at once
 
 

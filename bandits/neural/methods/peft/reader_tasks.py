@@ -16,7 +16,6 @@ from bandits.neural.noise import Noise
 if TYPE_CHECKING:
     from .readers import Readers
 
-__all__ = ["Group", "Likes", "Marks", "draw_readers"]
 
 _AT_ONCE = 8  # passages of each user in a step
 

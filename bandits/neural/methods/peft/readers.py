@@ -27,8 +27,6 @@ from bandits.neural import checks
 from bandits.neural.methods.language.encoders import PADDING, Classifier, with_lora
 from bandits.neural.training.networks import descend
 
-__all__ = ["PARTS", "Readers"]
-
 PARTS = ("transformer", "adapter", "last layer")
 
 

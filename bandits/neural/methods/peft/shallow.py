@@ -24,8 +24,6 @@ from bandits.neural.training.networks import descend, stages
 
 from .linear_tasks import LinearTasks, draw_tasks
 
-__all__ = ["Samples", "ShallowNet", "ShallowTasks", "draw_shallow", "fine_tune", "init_net", "observe", "retrain"]
-
 
 @dataclass(frozen=True)
 class ShallowNet:

@@ -8,8 +8,6 @@ from torch.nn.functional import one_hot
 
 from bandits.numerics.arrays import FloatArray, IntArray
 
-__all__ = ["agreement_with", "code_of", "homogeneity"]
-
 
 def code_of(z: Tensor) -> Tensor:
     """The signs of an embedding (B, N, m) as whole numbers below 2^m, (B, N)."""

@@ -16,8 +16,6 @@ from scipy.stats import multinomial
 from bandits.neural import checks
 from bandits.numerics.arrays import FloatArray, IntArray
 
-__all__ = ["exact_loss", "minimisers", "step_functions"]
-
 
 def exact_loss(codes: IntArray, sets: Sequence[Sequence[int]], *, negatives: int = 1, beta: float = 1.0) -> float:
     """L(f) with products f(x).f(x') of codes in {-1, 1}^m.

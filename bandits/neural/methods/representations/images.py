@@ -13,8 +13,6 @@ from bandits.numerics.arrays import IntArray
 
 from ..diffusion.models.data import load_images
 
-__all__ = ["images", "warped"]
-
 _TURN, _ZOOM, _SHIFT = 0.3, 0.2, 1.0  # radians, a share of the size, pixels; at strength 1
 
 

@@ -28,8 +28,6 @@ from torch.optim import Adam
 from bandits.neural import checks
 from bandits.neural.training.networks import Networks, descend
 
-__all__ = ["Cube", "Sphere", "Waves", "info_nce", "learn"]
-
 
 def info_nce(x: Tensor, positive: Tensor, beta: float) -> Tensor:
     """Mean loss of N pairs of embeddings, (N, m) each; the negatives of a pair are the positives of the others.

@@ -29,8 +29,6 @@ from torch.nn.functional import normalize
 
 from bandits.neural import checks
 
-__all__ = ["PENALTIES", "Draw", "alignment", "learn_features", "probe", "relu_features"]
-
 PENALTIES = (0.1, 1.0, 10.0, 100.0, 1000.0)
 Draw = Callable[[], tuple[Tensor, Tensor]]  # fresh samples of a task: x (B, n, d) and labels -1 or 1, (B, n)
 

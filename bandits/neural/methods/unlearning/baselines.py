@@ -16,18 +16,6 @@ from bandits.errors import BadParameter
 
 from .request import Labels, Request, steps_before
 
-__all__ = [
-    "gradient_ascent",
-    "gradient_descent",
-    "l1_sparse",
-    "neg_grad_plus",
-    "noisy_descent",
-    "npo",
-    "ridge",
-    "salun",
-    "scrub",
-]
-
 
 def gradient_descent(request: Request, t: int) -> Tensor:
     """GD: J_k. With fresh networks instead of trained ones this is Retrain."""

@@ -15,8 +15,6 @@ from bandits.neural.training.networks import Networks, descend
 from ..representations.images import images
 from .request import Readout, Samples
 
-__all__ = ["GREY", "PALETTE", "DrawnDigits", "coloured", "divide", "draw_digits", "fit", "perceptron", "some"]
-
 PALETTE = (  # red, green and blue of ten colours, one for each digit
     *((1.0, 0.0, 0.0), (0.0, 1.0, 0.0), (0.0, 0.0, 1.0), (1.0, 1.0, 0.0), (1.0, 0.0, 1.0)),
     *((0.0, 1.0, 1.0), (1.0, 0.4, 0.0), (0.4, 0.0, 1.0), (0.0, 0.4, 1.0), (0.4, 1.0, 0.0)),

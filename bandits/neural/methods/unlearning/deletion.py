@@ -25,8 +25,6 @@ from bandits.neural.training.networks import Networks, descend
 from .methods import Method
 from .request import Labels, Request, Samples
 
-__all__ = ["Deletion", "Left", "learn"]
-
 
 class Left(NamedTuple):
     """Remaining memory of the forgotten passages, and the cost of unlearning, in nats per token."""

@@ -25,8 +25,6 @@ from bandits.neural.training.networks import Networks
 from .methods import CLASSIFICATION, Method
 from .request import Labels, Request
 
-__all__ = ["forget_documents", "windows"]
-
 
 def windows(documents: Sequence[Sequence[int]], length: int) -> Tensor:
     """Cut documents into passages (N, length) that overlap, so that no end is lost. Shorter documents are left out."""

@@ -12,8 +12,6 @@ from scipy.linalg import null_space
 from bandits.neural import checks
 from bandits.numerics.arrays import FloatArray
 
-__all__ = ["fewest_neurons", "forget_in_first_layer", "smallest_interpolator", "smallest_layers"]
-
 
 def smallest_interpolator(x: FloatArray, y: FloatArray) -> FloatArray:
     """The smallest theta (d,) with x theta = y, for x (n, d)."""

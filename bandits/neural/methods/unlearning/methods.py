@@ -18,7 +18,6 @@ from .tuned_parameters import TUNED
 if TYPE_CHECKING:
     from .request import Request
 
-__all__ = ["CLASSIFICATION", "METHODS", "REGRESSION", "Method", "candidates"]
 
 METHODS: Mapping[str, tuple[str, Sequence[str]]] = {  # the function in `minnorm_og` or `baselines`, and its options
     "minnorm_og": ("minnorm_og", ("g", "decay", "every", "last", "samples", "stale")),

@@ -32,8 +32,6 @@ from bandits.neural import checks
 
 from .request import Request, steps_before
 
-__all__ = ["minnorm_og", "output_gradients", "simplify"]
-
 _ROWS = 2**14  # weights whose gradients are multiplied at once
 
 

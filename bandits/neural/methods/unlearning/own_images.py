@@ -14,8 +14,6 @@ from bandits.errors import BadParameter
 
 from .colours import PALETTE
 
-__all__ = ["SIDE", "Classified", "classified"]
-
 SIDE = 32
 _LEAST = 20  # images of each class
 

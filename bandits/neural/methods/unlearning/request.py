@@ -18,8 +18,6 @@ from bandits.neural import checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
 
-__all__ = ["Labels", "Numbers", "Readout", "Request", "Samples", "steps_before", "unlearn"]
-
 # Inputs (B, N, ...), and what a network should predict: numbers, or labels (B, N, questions).
 Samples = tuple[Tensor, Tensor]
 

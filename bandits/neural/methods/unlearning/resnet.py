@@ -6,8 +6,6 @@ import math
 
 from torch import Tensor, nn
 
-__all__ = ["ResNet"]
-
 
 class Block(nn.Module):
     """Two convolutions, added to what came in.

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-__all__ = ["TUNED"]
-
 TUNED: Mapping[str, Mapping[str, Mapping[str, float]]] = {  # trial, method
     "unlearning_linear": {
         "minnorm_og": {"lr": 0.0001, "g": 1.0, "every": 100},  # 0.001

@@ -9,9 +9,9 @@ from neural_models import noise
 from scipy.sparse.csgraph import laplacian
 
 from bandits.errors import BadParameter
-from bandits.neural.methods.diffusion.inverse._tikhonov import tikhonov
 from bandits.neural.methods.diffusion.inverse.controls import zero_fill
 from bandits.neural.methods.diffusion.inverse.restoration import photograph_operator
+from bandits.neural.methods.diffusion.inverse.tikhonov import tikhonov
 from bandits.neural.methods.diffusion.models.sampler import Diffusion
 from bandits.neural.pipelines.schedule import linear
 

@@ -10,8 +10,6 @@ from itertools import product
 import torch
 from torch import Tensor
 
-__all__ = ["nearest_bar", "nearest_in_ball", "nearest_on_plane"]
-
 # Bars (open, high, low, close), ordered low <= open, close <= high: the sets that hold with an entry all that lie above
 # it (upper), or all that lie below it (lower); the whole bar is both.
 _UPPER = [(1,), (0, 1), (1, 3), (0, 1, 3), (0, 1, 2, 3)]

@@ -18,8 +18,6 @@ from ..models.interfaces import EpsModel
 from ..models.sampler import Diffusion, Restored
 from .projection import Constraints
 
-__all__ = ["begin", "finish"]
-
 
 class _Cast:
     """Plays a model of some precision on states of float64."""

@@ -18,28 +18,6 @@ from torch import Tensor
 
 from bandits.neural.errors import ConstraintError, ShapeError
 
-__all__ = [
-    "Ball",
-    "Box",
-    "Convex",
-    "LinearConstraint",
-    "Member",
-    "Number",
-    "Ohlc",
-    "argmax_at",
-    "argmin_at",
-    "ball",
-    "box",
-    "convex",
-    "equality",
-    "half_spaces",
-    "mean",
-    "mean_change",
-    "ohlc",
-    "ordered",
-    "value_at",
-]
-
 Number: TypeAlias = "float | Sequence[float] | Tensor"
 
 

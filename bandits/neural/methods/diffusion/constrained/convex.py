@@ -23,7 +23,6 @@ from bandits.neural.errors import ConstraintError, InfeasibleError, ProjectionEr
 if TYPE_CHECKING:
     from .constraints import Convex, System
 
-__all__ = ["ConvexProgram", "explain_conflict"]
 
 cp: Any = cvxpy  # most of its functions are not declared for type checkers
 

@@ -36,8 +36,6 @@ from ..models.sampler import Restored, check_weights
 from .common import begin, finish
 from .projection import Constraints
 
-__all__ = ["Critic", "cop", "objective"]
-
 Critic: TypeAlias = Callable[[Tensor], Tensor]  # series (B, ...) -> how real they look (B,)
 
 

@@ -38,8 +38,6 @@ from ..models.sampler import Diffusion, Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-__all__ = ["GammaSchedule", "cps", "gamma_weights", "penalised_steps"]
-
 MOST = 1e5  # weight of the penalty, of the authors
 
 GammaSchedule: TypeAlias = Literal["exp", "linear_k", "quadratic", "from_zero", "hard", "final_only"]

@@ -33,8 +33,6 @@ from ..models.sampler import Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-__all__ = ["diff_time"]
-
 STEEPEST = 1000.0  # entry of a gradient
 
 

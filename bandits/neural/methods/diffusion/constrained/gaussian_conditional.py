@@ -29,8 +29,6 @@ from ..models.sampler import Restored
 from .projection import Constraints
 from .truncated_gaussian import bounce
 
-__all__ = ["gaussian_conditional"]
-
 _NO_WALL = 1e-9  # norm of a row below which equalities alone decide it
 
 

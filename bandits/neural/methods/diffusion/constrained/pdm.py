@@ -27,8 +27,6 @@ from ..models.sampler import Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-__all__ = ["pdm"]
-
 
 def pdm(
     model: EpsModel,

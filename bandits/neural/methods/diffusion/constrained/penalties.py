@@ -21,9 +21,8 @@ from torch import Tensor
 from bandits.neural.errors import ProjectionError
 from bandits.numerics.arrays import FloatArray
 
+from .....numerics.arrays import BoolArray
 from .constraints import LinearConstraint, Ohlc
-
-__all__ = ["TOLERANCE", "groups_of", "nearest_penalised", "penalised_in_box", "penalised_on_planes"]
 
 TOLERANCE = 0.005  # by which an equality may be off, of the authors
 _CURVED = (1e-8, 1e-6, 1e-4)  # of the slacks, relative to the weight: daqp wants a strictly convex program
@@ -45,7 +44,7 @@ def groups_of(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
 
 
 def nearest_penalised(
-    rows: FloatArray, bounds: FloatArray, equal: NDArray[np.bool_], groups: NDArray[np.int64], point: FloatArray,
+    rows: FloatArray, bounds: FloatArray, equal: BoolArray, groups: NDArray[np.int64], point: FloatArray,
     weight: float,
 ) -> FloatArray:  # fmt: skip  # arguments in rows that belong together
     """The minimiser for one sample.

@@ -22,14 +22,11 @@ from torch import Tensor
 from bandits.neural.errors import InfeasibleError, ShapeError
 from bandits.numerics.arrays import FloatArray
 
+from .....numerics.arrays import BoolArray
 from .closed_forms import nearest_bar, nearest_in_ball, nearest_on_plane
 from .constraints import Ball, Box, Convex, LinearConstraint, Member, Ohlc
 from .convex import ConvexProgram, explain_conflict
 from .penalties import groups_of, nearest_penalised, penalised_in_box, penalised_on_planes
-
-__all__ = ["HARD", "Constraints"]
-
-BoolArray = NDArray[np.bool_]
 
 HARD = 1e6  # a weight from which on the penalised problem is replaced by the projection
 _FEASIBLE = 1e-6  # largest violation of what counts as projected

@@ -19,8 +19,6 @@ from ..models.sampler import Restored
 from .projection import Constraints
 from .unconstrained import unconstrained
 
-__all__ = ["rejection"]
-
 
 def rejection(
     model: EpsModel,

@@ -14,8 +14,6 @@ from bandits.numerics.kernels import kernel
 
 from .projection import Constraints
 
-__all__ = ["change_sd", "dtw", "frechet_distance", "mean_spread", "series_features", "violation_rate"]
-
 
 def violation_rate(constraints: Constraints, x: Tensor, tolerance: float = 1e-6) -> Tensor:
     """Share of its constraints that each sample breaks by more than the tolerance: (B,)."""

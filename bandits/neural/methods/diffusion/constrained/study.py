@@ -36,8 +36,6 @@ from .series_metrics import (
 )
 from .unconstrained import unconstrained
 
-__all__ = ["METHODS", "constraints_of", "gaussian_prior", "judge", "pick_windows"]
-
 METHODS: dict[str, tuple[Callable[..., Restored], dict[str, Any]]] = {
     "none": (unconstrained, {}),
     "rejection": (rejection, {"tries": 4}),

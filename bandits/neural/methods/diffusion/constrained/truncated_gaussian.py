@@ -17,8 +17,6 @@ import numpy as np
 from bandits.numerics.arrays import FloatArray
 from bandits.numerics.kernels import kernel
 
-__all__ = ["bounce"]
-
 _MOST_BOUNCES = 20_000  # of one quarter period
 
 

@@ -15,8 +15,6 @@ from ..models.sampler import Restored, play
 from .common import begin, finish
 from .projection import Constraints
 
-__all__ = ["unconstrained"]
-
 
 def unconstrained(
     model: EpsModel,

@@ -19,8 +19,6 @@ from bandits.neural.noise import Noise
 from ..models.sampler import play
 from .flow import Flow
 
-__all__ = ["bdia"]
-
 
 def bdia(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0, mix: float = 1.0) -> Tensor:
     """Edit images (B, ...); nothing is drawn.

@@ -18,8 +18,6 @@ from bandits.neural.pipelines.schedule import Schedule, scaled_linear
 from ..models.sampler import Diffusion, play
 from .flow import Flow
 
-__all__ = ["ddim_inversion", "depth_of"]
-
 
 def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0) -> Tensor:
     """Edit images (B, ...) by the schedule of Stable Diffusion; nothing is drawn.

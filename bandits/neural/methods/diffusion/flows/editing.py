@@ -15,8 +15,6 @@ from .ode_inversion import ode_inversion
 from .rf_inversion import rf_inversion
 from .sdedit import sdedit
 
-__all__ = ["METHODS", "nearest", "strokes"]
-
 METHODS: dict[str, Callable[..., Tensor]] = {
     "sdedit": sdedit,
     "ode_inversion": ode_inversion,

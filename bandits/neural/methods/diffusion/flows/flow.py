@@ -21,8 +21,6 @@ from bandits.neural.errors import ScheduleError, ShapeError
 from ..models.interfaces import FlowModel
 from ..models.sampler import play
 
-__all__ = ["Flow", "even_times"]
-
 
 class Flow:
     """A rectified flow with its time grid and its conditions; counts the evaluations.

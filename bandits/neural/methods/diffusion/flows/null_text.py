@@ -21,8 +21,6 @@ from ..models.networks import FlowUNet
 from ..models.sampler import play
 from .flow import Flow
 
-__all__ = ["ByVectors", "null_text"]
-
 
 class ByVectors:
     """A `FlowModel` conditioned on embedding vectors instead of classes, so that they can be optimised."""

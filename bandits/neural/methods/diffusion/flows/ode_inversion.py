@@ -10,8 +10,6 @@ from bandits.neural.noise import Noise
 from ..models.sampler import play
 from .flow import Flow
 
-__all__ = ["ode_inversion"]
-
 
 def ode_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0) -> Tensor:
     """Edit images (B, ...); nothing is drawn.

@@ -30,8 +30,6 @@ from bandits.neural.noise import Noise
 from ..models.sampler import play
 from .flow import Flow
 
-__all__ = ["Grid", "Sampler", "diffuse", "edit", "invert", "pull", "rf_inversion"]
-
 Grid = Literal["exact", "official"]
 Sampler = Literal["ode", "sde", "official_sde"]
 

@@ -10,8 +10,6 @@ from bandits.neural.noise import Noise
 
 from .flow import Flow
 
-__all__ = ["sdedit"]
-
 
 def sdedit(flow: Flow, image: Tensor, noise: Noise, *, strength: float = 0.6) -> Tensor:
     """Edit images (B, ...).

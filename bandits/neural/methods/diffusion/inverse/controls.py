@@ -9,8 +9,6 @@ from ..models.interfaces import Codec, LinearOp
 from ..models.sampler import Projection, Restored, projector
 from .operators import check_adjoint, check_measurement
 
-__all__ = ["codec_ceiling", "zero_fill"]
-
 
 def measured_image(operator: LinearOp, y: Tensor) -> Tensor:
     """The measurement itself if it has the shape of the data, and otherwise its pseudo-inverse."""

@@ -13,8 +13,6 @@ from bandits.neural.pipelines.schedule import linear
 from ..models.analytic import GMMEps, LinearCodec, Mixture
 from .operators import SpectralOp
 
-__all__ = ["SHAPE", "CosineMixture"]
-
 SHAPE = (1, 8, 8)
 LATENTS, COMPONENTS = 8, 4
 

@@ -32,8 +32,6 @@ from ..models.interfaces import EpsModel
 from ..models.sampler import Diffusion, Restored, check_weights, play, start
 from .operators import SpectralOp
 
-__all__ = ["ddrm"]
-
 
 def ddrm(
     model: EpsModel,

@@ -11,8 +11,6 @@ from bandits.errors import BadParameter
 from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
 
-__all__ = ["box_mask", "gaussian_kernel", "motion_kernel", "random_mask"]
-
 
 def random_mask(noise: Noise, in_shape: tuple[int, ...], low: float = 0.3, high: float = 0.7) -> Tensor:
     """Pixels seen, with a share hidden that is uniform in [low, high] for each image: bool (B, 1, H, W) or (B, d).

@@ -22,8 +22,6 @@ from ..models.interfaces import EpsModel, LinearOp
 from ..models.sampler import Restored
 from .latent_dps import latent_dps
 
-__all__ = ["dps"]
-
 
 def dps(
     model: EpsModel,

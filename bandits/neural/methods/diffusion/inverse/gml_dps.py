@@ -18,8 +18,6 @@ from bandits.neural.pipelines.schedule import Schedule
 from ..models.interfaces import Codec, EpsModel, LinearOp
 from ..models.sampler import Diffusion, Distance, Restored, check_weights, distance, guided, start
 
-__all__ = ["gml_dps"]
-
 
 def gml_dps(
     model: EpsModel,

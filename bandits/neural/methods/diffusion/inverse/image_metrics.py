@@ -13,8 +13,6 @@ from torch.nn import functional
 
 from .operators import SpectralOp
 
-__all__ = ["classifier_agreement", "energy_distance", "psnr", "seen_and_hidden_error", "ssim"]
-
 
 def psnr(x: Tensor, truth: Tensor, width: float = 2.0) -> Tensor:
     """Peak signal-to-noise ratio in dB, of images (B, ...) whose values span ``width``: (B,)."""

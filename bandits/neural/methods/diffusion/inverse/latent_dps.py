@@ -20,8 +20,6 @@ from bandits.neural.pipelines.schedule import Schedule
 from ..models.interfaces import Codec, EpsModel, LinearOp
 from ..models.sampler import Diffusion, Distance, Restored, check_weights, distance, guided, start
 
-__all__ = ["latent_dps"]
-
 
 def latent_dps(
     model: EpsModel,

@@ -29,8 +29,6 @@ from ..models.sampler import (
     start,
 )
 
-__all__ = ["mcg"]
-
 
 def mcg(
     model: EpsModel,

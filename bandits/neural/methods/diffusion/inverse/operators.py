@@ -23,18 +23,6 @@ from bandits.neural.noise import Noise
 
 from ..models.interfaces import LinearOp
 
-__all__ = [
-    "AveragePool",
-    "Blur",
-    "Inpainting",
-    "Matrix",
-    "SpectralOp",
-    "check_adjoint",
-    "check_measurement",
-    "measure",
-    "renoised",
-]
-
 Gains = Callable[[Tensor], Tensor]  # of singular values
 
 

@@ -44,8 +44,6 @@ from ..models.sampler import (
 )
 from .operators import renoised
 
-__all__ = ["psld"]
-
 
 def psld(
     model: EpsModel,

@@ -16,7 +16,6 @@ from bandits.neural.pipelines.schedule import Schedule
 from ..models.interfaces import Codec, EpsModel
 from ..models.sampler import Restored
 from ..restorers import OWN, OWN_OPERATORS
-from ._tikhonov import tikhonov
 from .controls import codec_ceiling, zero_fill
 from .ddrm import ddrm
 from .degradations import box_mask, gaussian_kernel, motion_kernel, random_mask
@@ -27,8 +26,7 @@ from .mcg import mcg
 from .operators import AveragePool, Blur, Inpainting, Matrix, SpectralOp
 from .psld import psld
 from .stsl import stsl, stsl_biased
-
-__all__ = ["Chains", "matrix_of", "operator_of", "photograph_operator", "restore"]
+from .tikhonov import tikhonov
 
 LATENT = {"latent_dps": latent_dps, "gml_dps": gml_dps, "psld": psld, "stsl": stsl, "stsl_biased": stsl_biased}
 PIXEL = {"dps": dps, "mcg": mcg, "ddrm": ddrm}

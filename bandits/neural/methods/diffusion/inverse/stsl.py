@@ -38,8 +38,6 @@ from ..models.sampler import (
     start,
 )
 
-__all__ = ["Start", "TraceMode", "TraceWeight", "stsl", "stsl_biased"]
-
 Start: TypeAlias = Literal["gaussian", "ddim_forward"]
 TraceMode: TypeAlias = Literal["paper", "small_delta"]
 TraceWeight: TypeAlias = Literal["const", "kappa"]

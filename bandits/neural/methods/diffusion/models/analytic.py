@@ -22,8 +22,6 @@ from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
-__all__ = ["GMMEps", "GaussianEps", "GaussianFlow", "IdentityCodec", "LinearCodec", "Mixture"]
-
 
 @dataclass(frozen=True)
 class Mixture:

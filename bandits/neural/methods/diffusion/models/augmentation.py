@@ -10,6 +10,7 @@ from torch import Tensor
 
 from bandits.neural.training.recipe import Draws
 
+# The code of this whole file, with this list, is hashed into the names of trained weights.
 __all__ = ["moved", "moved_copies"]
 
 

@@ -19,8 +19,6 @@ from .data import load_images
 from .networks import mlp
 from .recipe_settings import SETTINGS
 
-__all__ = ["Classifier", "Classifying", "ConvClassifier"]
-
 
 class Classifier(nn.Module):
     """Logits (B, classes) of images (B, ...).

@@ -15,8 +15,6 @@ from .codecs import VAE, Autoencoder, ConvCodec
 from .data import load_images
 from .recipe_settings import SETTINGS
 
-__all__ = ["CodecRecipe", "VAERecipe"]
-
 _MOST_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # of held-out images after a round trip
 
 

@@ -9,6 +9,7 @@ from torch import Tensor, nn
 
 from .networks import mlp
 
+# The code of this whole file, with this list, is hashed into the names of trained weights.
 __all__ = ["VAE", "Autoencoder", "ConvCodec"]
 
 

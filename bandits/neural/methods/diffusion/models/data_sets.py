@@ -19,8 +19,6 @@ from numpy.typing import NDArray
 
 from bandits.errors import BadParameter, in_one_line
 
-__all__ = ["images_in", "is_data_set", "only_part"]
-
 
 def only_part(path: Path) -> Path:
     """The data set in a folder that was made for several, such as train and test; any other path as it is.

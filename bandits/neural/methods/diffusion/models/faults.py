@@ -15,8 +15,6 @@ from torch import Tensor
 
 from bandits.neural.errors import NumericalError
 
-__all__ = ["LOOK_EVERY", "Watch"]
-
 LOOK_EVERY = 16  # steps, on a device that works while the host goes on: as many states are held
 
 

@@ -9,8 +9,6 @@ from typing import Any, Protocol
 
 from torch import Tensor
 
-__all__ = ["Codec", "EpsModel", "FlowModel", "LinearOp"]
-
 
 class EpsModel(Protocol):
     """Predicts the noise of a variance-preserving diffusion."""

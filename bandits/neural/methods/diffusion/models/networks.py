@@ -16,6 +16,7 @@ from torch.nn import functional
 
 from bandits.errors import BadParameter
 
+# The code of this whole file, with this list, is hashed into the names of trained weights.
 __all__ = ["EpsMLP", "EpsSeries", "EpsUNet", "FlowUNet", "frequencies", "mlp", "time_features"]
 
 

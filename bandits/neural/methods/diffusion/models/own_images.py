@@ -27,7 +27,6 @@ from .data_sets import images_in, is_data_set, only_part
 if TYPE_CHECKING:
     from PIL.Image import Image
 
-__all__ = ["Encoded", "Pictures", "Stacked", "load_photographs", "pictures"]
 
 IMAGE_FILES = (".png", ".jpg", ".jpeg", ".webp", ".tif", ".tiff", ".bmp")
 TENSOR_FILES = (".npy", ".npz", ".pt", ".safetensors")

@@ -16,6 +16,7 @@ from torch.nn import functional
 from ..styles.aggregation import Mix, together
 from .networks import mlp, time_features
 
+# The code of this whole file, with this list, is hashed into the names of trained weights.
 __all__ = ["Prompt", "PromptedFlow"]
 
 COLOURS = 6  # of digit and ground

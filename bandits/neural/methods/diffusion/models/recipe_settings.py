@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-__all__ = ["IMAGES", "SERIES", "SETTINGS"]
-
 IMAGES = ("digits", "mnist", "painted", "styles")
 SERIES = (
     "stocks", "temperatures", "weather", "water_flow", "stock_returns", "co2", "el_nino", "power_demand",

@@ -35,8 +35,6 @@ from .networks import EpsMLP, EpsSeries, EpsUNet, FlowUNet
 from .prompted import Prompt, PromptedFlow
 from .recipe_settings import SETTINGS
 
-__all__ = ["RECIPES", "alphas_of", "mmd", "sample", "schedule_of"]
-
 
 def schedule_of(settings: Mapping[str, Any]) -> Schedule:
     """The noise schedule that a noise predictor was trained for.

@@ -24,19 +24,6 @@ from ..inverse.operators import check_adjoint, check_measurement
 from .faults import LOOK_EVERY, Watch
 from .interfaces import Codec, EpsModel, LinearOp
 
-__all__ = [
-    "Diffusion",
-    "Distance",
-    "Projection",
-    "Restored",
-    "check_weights",
-    "distance",
-    "guided",
-    "play",
-    "projector",
-    "start",
-]
-
 Distance = Literal["norm", "sq"]
 Projection = Literal["adjoint", "pinv"]
 Spacing = Literal["even", "quadratic"]

@@ -35,10 +35,10 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from bandits._text.installing import install_command
 from bandits.errors import BadParameter, UsageError, did_you_mean
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.arrays import FloatArray, IntArray
+from bandits.text.installing import install_command
 
 from ..constrained.constraints import Member, ohlc, ordered
 from .recipe_settings import SERIES
@@ -46,7 +46,6 @@ from .recipe_settings import SERIES
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["SERIES", "RealSeries", "Scaler", "load_series"]
 
 _TRAIN, _TRAIN_AND_VALIDATION = 0.60, 0.75
 

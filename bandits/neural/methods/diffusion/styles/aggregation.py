@@ -26,8 +26,6 @@ from torch import Tensor
 from bandits.errors import BadParameter
 from bandits.neural.checks import at_least
 
-__all__ = ["Aggregated", "Attend", "Mix", "aggregate", "install", "together"]
-
 Attend = Callable[[Tensor], Tensor]  # attention of fixed queries to some tokens (B, tokens, width)
 Mix = Callable[[Attend, Tensor, Tensor, Tensor], Tensor]  # (attend, own, text, style), such as `aggregate`
 

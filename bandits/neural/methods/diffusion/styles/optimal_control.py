@@ -14,8 +14,6 @@ from torch import Tensor
 
 from bandits.neural.checks import positive
 
-__all__ = ["steer", "steer_with_drift"]
-
 
 def steer(x: Tensor, matrix: Tensor, features: Tensor, left: float, weight: float = math.inf) -> Tensor:
     """Control at x (B, d) of ``dx = u dt`` towards features (B, k) of a descriptor (k, d), with so much time left.

@@ -20,8 +20,6 @@ from ..models.analytic import GMMEps
 from ..models.data import STYLES, painted
 from ..models.interfaces import Codec, FlowModel
 
-__all__ = ["PaintedDigits", "PromptedDigits"]
-
 COLOURS = 6
 SPREAD = 0.05  # standard deviation of a colour around that of its style
 

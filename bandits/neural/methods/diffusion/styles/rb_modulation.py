@@ -22,8 +22,6 @@ from bandits.neural.checks import at_least, choice, not_negative, positive, prob
 
 from ..models.sampler import Diffusion, play
 
-__all__ = ["Control", "Optimiser", "rb_modulation"]
-
 Control = Literal["proximal", "exact"]
 Optimiser = Literal["gd", "adam"]
 

@@ -13,8 +13,6 @@ from bandits.neural.errors import FeatureError
 from ..models.sampler import Diffusion, guided
 from .rb_modulation import rb_modulation
 
-__all__ = ["features_cost", "steered"]
-
 
 def features_cost(features: Callable[[Tensor], Tensor], reference: Tensor) -> Callable[[Tensor], Tensor]:
     """``1 - cosine`` between the features of images (B, ...) and of references: (B,), as in the authors' code.

@@ -1,0 +1,104 @@
+"""Regret of each learner of a multi-agent bandit at one round, grouped by the bandit that it plays."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ....errors import NotLogged
+from ....numerics.arrays import FloatArray
+from ...results.cells import CellInfo, by_environment
+from ...results.log import Log
+from ..bands import at_round, check_band, explained
+from ..panels import Grid, log_axes, moment, need_replications
+from ..style import current, line_style, marker, plain_text
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+
+_MOST_TICKS = 32  # learners, or bandits, that are named on the axis
+
+
+def draw_learners(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+    band: str = "t",
+    at: int | None = None,
+) -> Figure:
+    """Draw each learner's mean regret at one round, with its interval. Learners of one bandit stand together.
+
+    It shows who pays for the group: the learners whose sticky arms are nearly best, or who wait long for the best arm.
+    `draw` explains the choices.
+
+    Raises:
+        BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
+        NotLogged: The run did not log its learners apart.
+        RunFolderError: No replication is finished yet.
+    """
+    _, log_y = log_axes(log, "", {"x": "it lists the learners"})
+    check_band(band)
+    chosen = opened.select(agents, environments)
+    cells = [facts for facts in chosen.cells if facts.learners > 1]
+    if not cells:
+        raise NotLogged(
+            "this run has no regret of single learners: kind 'learners' needs a multi-agent environment, run with "
+            "--per-learner, or extras=('learners',)"
+        )
+    values = {facts.cell: _of_learners(chosen, facts, at) for facts in cells}
+    need_replications(most := max(map(len, values.values())))
+    labels = chosen.colour_order
+    groups = by_environment(cells)
+    grid = Grid.of(list(groups), chosen.agent_labels)
+    for environment, here in groups.items():
+        panel = grid.panels[environment]
+        x = _learner_axis(panel, here[0])
+        for k, facts in enumerate(here):
+            if len(values[facts.cell]):
+                shift = 0.6 * ((k + 0.5) / len(here) - 0.5)
+                _draw_points(panel, x + shift, values[facts.cell], band, labels.index(facts.agent), facts.agent)
+        panel.set(ylabel="regret of the learner", yscale="log" if log_y else "linear")
+        if not log_y:
+            panel.set_ylim(bottom=0)
+        grid.head(environment)
+    return grid.finish(explained(f"regret of each learner{moment(cells, at)}", band, most, "bars"))
+
+
+def _of_learners(chosen: Log, facts: CellInfo, at: int | None) -> FloatArray:
+    """Regret of a cell at the round, (R, N)."""
+    rows = chosen.select([facts.agent], [facts.environment]).to_pandas(at=at or facts.horizon, columns=["regret"])
+    return np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64).reshape(-1, facts.learners)
+
+
+def _learner_axis(panel: Any, facts: CellInfo) -> FloatArray:
+    """Name learners and bandits, and return where each learner stands, (N,)."""
+    bandit = np.array(facts.assignment or (0,) * facts.learners)
+    x = np.argsort(np.argsort(bandit, kind="stable")).astype(np.float64)
+    named = np.argsort(x)[:: -(-x.size // _MOST_TICKS)]
+    panel.set_xticks(x[named], named.tolist(), fontsize=current().sizes["small"])
+    panel.set(xlim=(-0.5, x.size - 0.5), xlabel="learner")
+    panel.grid(axis="x", visible=False)
+    bandits = np.unique(bandit)
+    if bandits.size > 1:
+        for m in bandits[1::2]:
+            panel.axvspan(x[bandit == m].min() - 0.5, x[bandit == m].max() + 0.5, color="black", alpha=0.05, lw=0)
+        named = bandits[:: -(-bandits.size // _MOST_TICKS)]
+        above = panel.secondary_xaxis("top")
+        names = [f"bandit {m}" if bandits.size <= 6 else str(m) for m in named]
+        above.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=current().sizes["note"])
+        above.set_xlabel("" if bandits.size <= 6 else "bandit")
+        above.tick_params(length=0)
+        above.spines["top"].set_visible(False)
+    return x
+
+
+def _draw_points(panel: Any, x: FloatArray, regret: FloatArray, band: str, i: int, agent: str) -> None:
+    middle, low, high = at_round(regret, band)
+    error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
+    look = {"markersize": 4} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}
+    panel.errorbar(x, middle, yerr=error, label=plain_text(agent), **look)

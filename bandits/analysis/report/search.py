@@ -1,0 +1,44 @@
+"""The top of the report of a hyperparameter search: the winner's settings, and the ranking of all trials."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ...text.html import Html, html, joined
+from ...text.numbers import number
+from ..results.trial_log import NeuralLog
+from ..results.trials.search import Ranked, ranking, ranking_table, selection_note, winner_lines
+from .document import fold, header, notes, section, trouble
+from .tables import facts_table, table
+
+TOP = 10  # trials in the table that is not folded
+
+
+def search_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
+    """Header, best trial, figures and ranking."""
+    trials = ranking(opened)
+    settings, value = winner_lines(opened, trials)
+    heads, rows = ranking_table(opened, trials)
+    numbered = [(str(rank), row) for rank, row in enumerate(rows, 1)]
+    tables = [table(["#", *heads], numbered[:TOP])]
+    if len(rows) > TOP:
+        tables.append(fold(f"The other {len(rows) - TOP:,}", table(["#", *heads], numbered[TOP:])))
+    return [
+        header(facts, settings, size, html("<p>{value}</p>", value=value)),
+        *trouble(facts, opened.damaged),
+        *([_best(opened, trials[0])] if trials and trials[0].is_best else []),
+        *figures,
+        section("Ranking", *tables),
+    ]
+
+
+def _best(opened: NeuralLog, best: Ranked) -> Html:
+    """All parameters and metrics of the winner, and where its files are."""
+    facts = best.facts
+    metrics = {name: number(float(opened.values(facts, name)[2].mean())) for name in opened.metrics(facts)}
+    files = {"files": shlex.quote(f"{facts.run}/best")} if opened.files(facts.cell) else {}
+    rest = ", ".join(f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings)
+    lines = [*best.settings.items(), *metrics.items(), *files.items(), *([("other parameters", rest)] if rest else [])]
+    return section("Best trial", joined([facts_table(lines), *notes([selection_note(best)])]))

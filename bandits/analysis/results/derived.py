@@ -1,0 +1,47 @@
+"""Derived metrics: computed from a logged column when it is read, so they take no room, and older runs have them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+from .cells import CellInfo
+
+DERIVED = ("reward_per_round", "average_reward", "simple_regret")
+
+
+class Derivation(NamedTuple):
+    """A metric as a function of a logged column: values (R, C) to (R, C)."""
+
+    source: str
+    compute: Callable[[FloatArray], FloatArray]
+
+
+def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
+    """How a column of a cell is computed; None if it is read as it is. ``stored`` says which columns the log has.
+
+    - ``optimal`` of a population is stored as a number of learners, and read as their share.
+    - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.
+    - ``average_reward`` is that of rounds 1 to t.
+    - ``simple_regret``, where no arm is recommended, is that of an action drawn uniformly from rounds 1 to t.
+
+    A summarised log has the spread of a metric only if that is a multiple of its source; else the spread is NaN.
+    """
+    spread = next((end for end in ("_sd", "_quantile") if facts.block > 1 and column.endswith(end)), "")
+    metric = column.removesuffix(spread)
+    t = facts.checkpoints
+    if metric == "optimal" and (n_learners := facts.n_learners) is not None:
+        return Derivation(column, lambda count: count / n_learners)
+    if metric not in DERIVED or stored(column):
+        return None
+    if metric == "average_reward":
+        return Derivation(f"reward{spread}", lambda total: total / t)
+    if metric == "reward_per_round":
+        rounds = np.nan if spread else np.diff(t, prepend=0)
+        return Derivation("reward", lambda total: np.diff(total, prepend=0.0) / rounds)
+    if facts.regret_unknown or stored("answer"):
+        return None
+    return Derivation(f"regret{spread}", lambda total: total / t)

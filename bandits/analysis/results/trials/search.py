@@ -1,0 +1,151 @@
+"""The result of `bandits tune` on neural trials: the winner, and a ranking of all trials with their states."""
+
+from __future__ import annotations
+
+import json
+import math
+import shlex
+from collections import Counter
+from dataclasses import dataclass
+from typing import Any, Literal
+
+import numpy as np
+
+from ....text.numbers import interval, number
+from ....text.wording import count
+from ...statistics.intervals import mean_interval
+from .records import TrialRecords
+from .summaries import direction
+from .variants import TrialFacts
+
+State = Literal["finished", "stopped", "diverged", "failed", "not run"]
+_ORDER: tuple[State, ...] = ("finished", "stopped", "diverged", "failed", "not run")
+
+
+@dataclass(frozen=True)
+class Ranked:
+    """A trial of a search.
+
+    Attributes:
+        facts: The trial.
+        settings: The parameters in which the trials of the search differ.
+        state: What became of it.
+        step: The last step at which it logged the metric of the search; 0 if it never did.
+        replications: Number of its replications.
+        mean, low, high: The last value of the metric, with its 95 % interval; NaN where there is none.
+        is_best: Whether the search recommends it.
+    """
+
+    facts: TrialFacts
+    settings: dict[str, Any]
+    state: State
+    step: int
+    replications: int
+    mean: float
+    low: float
+    high: float
+    is_best: bool
+
+    @property
+    def label(self) -> str:
+        """Its settings in one line."""
+        return ", ".join(f"{name}={value}" for name, value in self.settings.items()) or self.facts.trial
+
+    def as_row(self) -> dict[str, Any]:
+        """Plain data."""
+        own = {name: value for name, value in vars(self).items() if name != "facts"}
+        return {"cell": self.facts.cell, "trial": self.facts.trial, **own}
+
+
+def larger_is_better(log: TrialRecords) -> bool:
+    """Whether the search has maximised its metric."""
+    return direction(log.search["metric"], log.variants(at=0)) == "larger"
+
+
+def ranking(log: TrialRecords) -> list[Ranked]:
+    """The trials of a search: the winner, those that finished by their means, then the others by how far they came."""
+    failed = {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
+    names = _varied(log)
+    sign = -1.0 if larger_is_better(log) else 1.0
+    trials = [_ranked(log, facts, names, facts.cell in failed) for facts in log.trials]
+
+    def order(trial: Ranked) -> tuple[Any, ...]:
+        cost = sign * trial.mean if math.isfinite(trial.mean) else math.inf
+        return not trial.is_best, _ORDER.index(trial.state), 0 if trial.state == "finished" else -trial.step, cost
+
+    return sorted(trials, key=order)
+
+
+def _varied(log: TrialRecords) -> list[str]:
+    """Parameters that were swept, or differ between the trials that have them."""
+    swept = [part.strip().partition(".")[2] for target in log.search.get("space", ()) for part in target.split(",")]
+    first: dict[str, Any] = {}
+    own = (item for facts in log.trials for item in facts.parameters.items())
+    differing = {name for name, value in own if first.setdefault(name, value) != value}
+    return list(dict.fromkeys([*swept, *(name for name in first if name in differing)]))
+
+
+def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: bool) -> Ranked:
+    several = len({other.trial_name for other in log.trials}) > 1
+    settings = {"trial": facts.trial_name} if several else {}
+    settings |= {name: facts.parameters[name] for name in names if name in facts.parameters}
+    metric = log.search["metric"]
+    is_best = facts.cell == log.search.get("best")
+    if metric not in log.metrics(facts):
+        return Ranked(facts, settings, "failed" if has_failed else "not run", 0, 0, math.nan, math.nan, math.nan, False)
+    step, _, values = log.values(facts, metric)
+    state: State = "stopped" if log.is_stopped(facts) else "finished"
+    if np.isfinite(values).all():
+        found = mean_interval(values)
+        ends = float(found.mean), float(found.low), float(found.high)
+    else:
+        state = "diverged"
+        ends = (math.nan, math.nan, math.nan)
+    return Ranked(facts, settings, "failed" if has_failed else state, step, len(values), *ends, is_best)
+
+
+def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
+    """The winner's settings, its value, and what the search has spent."""
+    metric = log.search["metric"]
+    states = Counter(trial.state for trial in trials)
+    if "space" in log.search:
+        spent = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in _ORDER if states[s])}."
+        if log.search.get("rungs") and (steps := log.search.get("steps")):
+            last = log.search["last_step"]  # of the first trial: others may be longer or shorter
+            share = 100 * steps / (len(trials) * last)
+            spent += f" They took {count(steps, 'step')}, {share:.0f} % of running each to step {last:,}."
+    else:
+        spent = f"{count(len(trials), 'trial')}, {count(sum(trial.replications for trial in trials), 'replication')}."
+    if not (trials and trials[0].is_best):
+        return ["The search has no winner yet." if "best" not in log.search else "The winner is not selected.", spent]
+    best = trials[0]
+    sure = f" {interval(best.low, best.high)} in {best.replications:,} replications" if best.replications > 1 else ""
+    return [f"Best settings: {best.label}", f"{metric} {number(best.mean)}{sure} at step {best.step:,}. {spent}"]
+
+
+def selection_note(best: Ranked) -> str:
+    """A warning of selection bias, with the options of `bandits run` that judge the winner without it."""
+    name, own = best.facts.trial_name, best.facts.parameters
+    typed = {
+        key: own[key] if isinstance(own[key], str) else json.dumps(own[key]) for key in best.settings if key in own
+    }
+    words = [word for key, value in typed.items() for word in ("--set", f"{name}.{key}={value}")]
+    words = [*(["--agents", name] if "trial" in best.settings else []), *words, "--seed", str(int(best.facts.seed) ^ 1)]
+    return (
+        "The best of many values is too optimistic. To judge it on new seeds, give 'bandits run' the experiment with "
+        f"any --model and --set of the search, and {shlex.join(words)}"
+    )
+
+
+def ranking_table(log: TrialRecords, trials: list[Ranked]) -> tuple[list[str], list[list[str]]]:
+    """Heads and rows of a table of trials, with a column for each setting."""
+    names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
+    columns = {log.search["metric"]: [number(trial.mean) for trial in trials]}
+    if any(trial.replications > 1 for trial in trials):
+        columns["95 % interval"] = [interval(trial.low, trial.high) for trial in trials]
+        columns["replications"] = [f"{trial.replications:,}" for trial in trials]
+    rows = [
+        [*(str(trial.settings.get(name, "")) for name in names), *values, f"{trial.step:,}", trial.state]
+        for trial, *values in zip(trials, *columns.values(), strict=True)
+    ]
+    return [*names, *columns, "step", "state"], rows

@@ -1,0 +1,170 @@
+"""The design of a table, found step by step, and its description in a line."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Any
+
+import numpy as np
+
+from ...io.tables.table import Table
+from ...numerics.arrays import FloatArray
+from ...text.wording import listed
+from . import names
+from .columns import find_columns, unused
+from .estimates import Sample
+from .layouts import melted, upright, with_visitors
+from .measures import find_goal, sample_of, settle_missing
+from .questions import Goal, Reading
+from .rows import Rows, combined, crossed, reshaped
+from .strata import Period, alternates, find_period, find_strata
+from .totals import count_once, keep_variants, refuse_several_tests
+from .units import Unit, describe, find_unit, join_visits, row_as_unit, rows_are_drawn, unit_of_totals
+
+
+@dataclass(frozen=True)
+class Design:
+    """What the rows of a table are.
+
+    Attributes:
+        rows: The rows that count, with the roles of their columns, notes and doubts.
+        sample: Their outcomes, units and strata.
+        goal: Whether less or more of the outcome is better.
+        unit: What was randomised, or pairs the rows; None if each visitor was randomised.
+        period: When visitors came; None if the table does not say it.
+        strata: Columns within whose entries the variants are compared.
+        assigned: How many units of randomisation each row stands for, (n,).
+    """
+
+    rows: Rows
+    sample: Sample
+    goal: Goal
+    unit: Unit | None
+    period: Period | None
+    strata: tuple[str, ...]
+    assigned: FloatArray
+
+    def as_dict(self) -> dict[str, Any]:
+        """The column of each part of the design, and all of it in ``words``."""
+        columns = self.rows.columns
+        return {
+            "variant": columns["variant"],
+            "outcome": columns[self.rows.outcome],
+            "goal": self.goal,
+            "unit": self.unit.column if self.unit else columns.get("user"),
+            "paired": self.unit is not None and not self.unit.is_nested and not self.rows.are_totals,
+            "period": self.period and self.period.column,
+            "strata": list(self.strata),
+            "words": str(self),
+        }
+
+    def __str__(self) -> str:
+        rows = self.rows
+        outcome = self.rows.columns[self.rows.outcome]
+        direction = f"{'less' if self.goal == 'min' else 'more'} is better"
+        if rows.reading.goal is None and not names.has_direction(outcome):
+            direction = "more is taken to be better (else add --goal min)"
+        unit = f"each of '{rows.columns['visitors']}'" if rows.are_totals else "a row"
+        unit = describe(self.unit) if self.unit else f"'{rows.columns['user']}'" if "user" in rows.columns else unit
+        period = f"period '{self.period.column}'" if self.period else "no period"
+        within = f"; compared within {listed([repr(name) for name in self.strata], 'and')}" if self.strata else ""
+        variant = rows.columns["variant"]
+        return f"Design: variant '{variant}'; outcome '{outcome}', {direction}; unit {unit}; {period}{within}."
+
+    @property
+    def drift(self) -> str | None:
+        """The warning that the split differs between strata; None if there are none."""
+        if self.unit is not None and self.unit.is_stratum:
+            return (
+                f"Some variants lack some entries of '{self.unit.column}'. They are compared on those that they share"
+            )
+        if not self.strata:
+            return None
+        seen = self.sample.seen[:, self.sample.seen.any(axis=0)]
+        by_day = self.period is not None and self.strata == (self.period.column,) and self.period.days is not None
+        part = "day" if by_day else f"entry of {listed([repr(name) for name in self.strata], 'and')}"
+        if (seen > 0).sum(axis=0).max() < 2:
+            return (
+                f"No {part} had visitors of several variants, so a difference may be one between these. Show all "
+                "variants at the same time"
+            )
+        shares = 100 * seen / seen.sum(axis=0)
+        k = int(np.ptp(shares, axis=1).argmax())
+        spread = f"{self.sample.names[k]} had between {shares[k].min():.0f} % and {shares[k].max():.0f} %"
+        if by_day:
+            return (
+                f"The split changed during the test: {spread} of a day's visitors. So the variants are compared day by "
+                "day"
+            )
+        return f"The split changed: {spread} of the visitors of an {part}. So the variants are compared within each"
+
+
+def find_design(table: Table, reading: Reading) -> Design:
+    """Find out what a row is.
+
+    Raises:
+        BadParameter: The table does not say it, or it can mean two things.
+    """
+    rows = _rows(table, reading)
+    keep_variants(rows)
+    refuse_several_tests(rows)
+    if rows.are_totals:
+        count_once(rows)
+    goal = find_goal(rows)
+    if not rows.are_totals:
+        settle_missing(rows)
+        join_visits(rows, goal)
+    return design_of(rows, sample_of(rows), goal)
+
+
+def design_of(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) -> Design:
+    """Find the units and periods of rows that all count, and their strata unless propensities take care of these."""
+    period = find_period(rows, sample)
+    unit = find_unit(rows, sample, period.column if period else None)
+    if unit is None and period is not None and alternates(period, sample):
+        unit = Unit(period.column, period.number, is_nested=True)
+    assigned = _assigned(sample, unit)
+    if unit is None and rows.are_totals and (by_row := row_as_unit(rows, sample)) and rows_are_drawn(rows, sample):
+        assigned = _assigned(sample, by_row)  # if rows are users, chance changes the split more than visitors suggest
+    strata = find_strata(rows, sample, period, assigned, unit) if stratify else {}
+    levels = [*strata.values(), *([unit.number] if unit and unit.is_stratum else [])]
+    sample = replace(sample, stratum=combined(levels))
+    if unit is None and rows.are_totals:
+        unit = unit_of_totals(rows, sample, (period.column, period.number) if period else None)
+    return Design(
+        rows, replace(sample, unit=unit.number if unit else None), goal, unit, period, tuple(strata), assigned
+    )
+
+
+def _assigned(sample: Sample, unit: Unit | None) -> FloatArray:
+    """How many units of randomisation each row stands for: a unit counts once in each variant that it has."""
+    if unit is None or not (unit.is_nested or (sample.size == 1).all()):
+        return sample.size
+    return np.asarray(1 / crossed(unit.number, sample.variant)[sample.variant, unit.number])
+
+
+def _rows(table: Table, reading: Reading) -> Rows:
+    """The table with a row or more for each variant, and the roles of its columns."""
+    named = dict(reading.columns)
+    variant = named.get("variant")
+    if variant and "+" in variant and variant not in table.frame.columns:
+        table = melted(table, variant.split("+"))
+        named = named | {"variant": "variant", "revenue": "value"}
+    elif "variant" not in named:
+        turned = upright(table)
+        if turned is not table and "value" in turned.frame.columns:
+            named = {"revenue": "value", "visitors": None} | named
+        table = turned
+    table = table if "visitors" in named else with_visitors(table)
+    return labelled_rows(table, find_columns(table, named), reading)
+
+
+def labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
+    """Rows whose variants and ids are as they were written: 2.1 and 2.10 are two."""
+    labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
+    labels += [name for name in unused(table, columns) if names.IDENTIFIER.search(names.phrase(name))]
+    if "visitors" in columns:  # parts of a test, such as releases
+        spelt = [name for name in unused(table, columns) if name in table.labels]
+        labels += [name for name in spelt if table.as_written(name).nunique() > table.frame[name].nunique()]
+    frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
+    return Rows(reshaped(table, frame), columns, reading=reading)

@@ -1,0 +1,195 @@
+"""The outcome of each row: its direction, its missing values, and its visitors, total and spread."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.arrays import FloatArray, IntArray
+from ...text.wording import count
+from . import names
+from .columns import is_id, is_yes_no
+from .estimates import Sample
+from .names import phrase
+from .questions import Doubt, Goal
+from .rows import Rows
+from .totals import keys
+
+FEW_ROWS = 20
+MANY_SUCCESSES = 5  # in a row, on average
+
+
+def find_goal(rows: Rows) -> Goal:
+    """Whether less or more is better. More, unless the outcome's name or a placebo suggests less: then ask."""
+    name = rows.columns[rows.outcome]
+    reading = rows.reading
+    if reading.goal is not None:
+        return reading.goal
+    column = rows.column(rows.outcome)
+    yes = names.affirmed(column.dropna().unique()[:3]) or ""
+    has_placebo = any(names.PLACEBO.search(phrase(label)) for label in rows.column("variant").unique()[:100])
+    if names.LESS_IS_BETTER.search(phrase(f"{name} {yes}")) or (has_placebo and not names.has_direction(name)):
+        what = f"cannot tell whether less or more of '{name}' is better"
+        raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
+    is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.role_of(name) == "conversions"
+    if is_flag and set(column.dropna().unique()) == {1, 2}:
+        what = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
+        raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
+    return "max"
+
+
+def settle_missing(rows: Rows) -> None:
+    """Leave out visitors without an outcome, unless empty cells stand for 0: then no cell says 0."""
+    column = rows.column(rows.outcome)
+    name = rows.columns[rows.outcome]
+    reading = rows.reading
+    empty = column.isna()
+    missing = reading.missing
+    if not empty.any():
+        return
+    if missing is None:
+        has_zeros = (replace(rows, notes=[]).numbers(rows.outcome, empty_is_0=True)[~empty] == 0).any()
+        if not has_zeros and (names.is_gain(name) or is_yes_no(column)):
+            return
+        zero = replace(reading, missing="zero")
+        drop = replace(reading, missing="drop")
+        missing = "zero" if not has_zeros and empty.mean() > 0.5 else "drop"
+        what = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
+        rows.doubts.append(Doubt(what, zero, drop) if missing == "zero" else Doubt(what, drop, zero))
+    if missing == "drop":
+        rows.keep(~empty, f"where '{name}' is empty (--missing zero counts them as 0)")
+
+
+def sample_of(rows: Rows) -> Sample:
+    """The visitors and the outcome of each row."""
+    labels, variant = rows.variants()
+    return _of_totals(rows, labels, variant) if rows.are_totals else _of_visitors(rows, labels, variant)
+
+
+def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+    file = rows.table.name
+    role = rows.outcome
+    if role == "rate":
+        raise BadParameter(
+            f"{file} has rates, but no numbers of visitors, which a significance test needs. Add a column with them"
+        )
+    if len(variant) == len(labels):
+        what = "cannot tell which column says how many visitors each variant had"
+        raise rows.question(what, rows.reading.naming(visitors="NAME"))
+    name = rows.columns[role]
+    values = rows.numbers(role, empty_is_0=True)
+    ask_if_totals(rows, values)
+    _ask_if_frequencies(rows, variant, values)
+    if (values > 0).all():
+        if is_yes_no(rows.column(role)):
+            raise BadParameter(
+                f"{file}: '{name}' is yes in every row. The visitors who did not convert are needed, too"
+            )
+        if names.has_direction(name):
+            rows.notes.append(f"{name} is above 0 in every row: if visitors without it are missing, add them")
+    within = None if np.isin(values, (0, 1)).all() else np.zeros(len(values))
+    return Sample(labels, variant, np.ones(len(values)), values, within)
+
+
+def ask_if_totals(rows: Rows, values: FloatArray) -> None:
+    """Ask whether rows are totals, if they count many successes each, and another column may count the trials."""
+    frame = rows.table.frame
+    is_count = rows.outcome == "conversions" or len(values) <= FEW_ROWS
+    if "visitors" in rows.reading.columns or "user" in rows.columns or not is_count or values.mean() < MANY_SUCCESSES:
+        return
+    for name in rows.others() if (values % 1 == 0).all() else ():
+        if frame[name].dtype.kind in "iu" and (frame[name] >= values).all() and not is_id(rows.table, name):
+            what = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
+            totals = rows.reading.naming(visitors=name)
+            if rows.outcome == "revenue":
+                others = {role: column for role, column in totals.columns.items() if role != "revenue"}
+                totals = replace(totals, columns=others | {"conversions": rows.columns["revenue"]})
+            raise rows.question(what, rows.reading.naming(visitors="none"), totals)
+
+
+def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> None:
+    """Ask whether a column counts visitors, if each variant has just a row for yes and a row for no."""
+    if "visitors" in rows.reading.columns or len(values) > FEW_ROWS**2 or not is_yes_no(rows.column(rows.outcome)):
+        return
+    counts = [name for name in rows.others() if rows.table.frame[name].dtype.kind in "iu" and name not in keys(rows)]
+    if counts and _are_frequencies(rows, variant, values):
+        what = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
+        raise rows.question(what, rows.reading.naming(visitors=counts[-1]), rows.reading.naming(visitors="none"))
+
+
+def _of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+    file = rows.table.name
+    size = rows.numbers("visitors")
+    visitors = np.bincount(variant, size)
+    if (size % 1 != 0).any() or visitors.min() < 1:
+        raise BadParameter(
+            f"{file}: column '{rows.columns['visitors']}' must hold how many visitors each variant had, at least 1"
+        )
+    if rows.outcome in ("mean", "revenue"):
+        return Sample(labels, variant, size, *_amounts(rows, size))
+    yes = np.round(_shares(rows) * size) if rows.outcome == "rate" else rows.numbers("conversions")
+    if rows.outcome == "conversions" and is_yes_no(rows.column("conversions")):
+        if _are_frequencies(rows, variant, yes):
+            yes = yes * size
+        elif len(size) > 10 * len(labels) and "visitors" not in rows.reading.columns:
+            name = rows.columns["visitors"]
+            what = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
+            raise rows.question(what, rows.reading.naming(visitors="none"), rows.reading.naming(visitors=name))
+    converted = np.bincount(variant, yes)
+    if (converted > visitors).any():
+        k = int((converted > visitors).argmax())
+        raise BadParameter(
+            f"{file}: {labels[k]} has {converted[k]:,.0f} conversions of {visitors[k]:,.0f} visitors. Count "
+            "visitors who converted at least once, or bring a row for each visitor"
+        )
+    return Sample(labels, variant, size, yes, None)
+
+
+def _are_frequencies(rows: Rows, variant: IntArray, yes: FloatArray) -> bool:
+    """Whether each variant has, in each part of the test, a row for those who converted and one for the others."""
+    cell = np.unique(rows.levels(*keys(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
+    of_yes = np.bincount(cell, yes)
+    of_no = np.bincount(cell, 1 - yes)
+    return bool(max(of_yes.max(), of_no.max()) == 1 and (of_yes == of_no).mean() > 0.5)
+
+
+def _amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """The total of each row, and the sum of its visitors' squared distances from their mean; NaN if unknown."""
+    name = rows.columns[rows.outcome]
+    values = rows.numbers(rows.outcome)
+    is_open = rows.outcome == "revenue" and "revenue" not in rows.reading.columns and "squares" not in rows.columns
+    if is_open and ("sd" in rows.columns or _look_like_means(values, size)):
+        what = f"cannot tell whether '{name}' is the total of a row's visitors, or their mean"
+        raise rows.question(what, rows.reading.naming(revenue=name), rows.reading.naming(mean=name))
+    total = values * size if rows.outcome == "mean" else values
+    if "sd" in rows.columns:
+        return total, np.maximum(size - 1, 0) * rows.numbers("sd") ** 2
+    if "squares" in rows.columns:
+        return total, np.maximum(rows.numbers("squares") - total**2 / np.maximum(size, 1), 0)
+    return total, np.full(len(size), np.nan)
+
+
+def _look_like_means(values: FloatArray, size: FloatArray) -> bool:
+    """Whether rows differ much in their visitors, and the amounts do not follow."""
+    known = (values > 0) & (size > 0)
+    amounts = np.log(values[known])
+    visitors = np.log(size[known])
+    return bool(known.any() and np.ptp(visitors) > np.log(1.5) and amounts.std() < (amounts - visitors).std() / 2)
+
+
+def _shares(rows: Rows) -> FloatArray:
+    """Conversion rates as shares, from 0.05 or 5 % or, below "rate (%)", 5."""
+    name = rows.columns["rate"]
+    share = rows.numbers("rate")
+    if name in rows.table.written:  # its cells had a sign of percent, and are shares already
+        return share
+    if share.max() > 1 or "%" in name:
+        return share / 100
+    if share.max() > 0.2:
+        raise BadParameter(
+            f"{rows.table.name}: column '{name}' holds {share.max():g}, which may mean {100 * share.max():g} % or "
+            f"{share.max():g} %. Write it with a percent sign, or add a column with the conversions"
+        )
+    return share

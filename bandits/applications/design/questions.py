@@ -1,0 +1,73 @@
+"""Questions about a table that can mean two things, with the options for each reading."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Literal
+
+from ...errors import BadParameter
+from ...text.wording import MOST_NAMED
+
+Goal = Literal["min", "max"]
+Missing = Literal["zero", "drop"]
+
+
+@dataclass(frozen=True)
+class Reading:
+    """What the user says about a table; what is left open is found from the table.
+
+    Attributes:
+        columns: Names of columns by their role; None or "none" where there is no such column.
+        goal: Whether less or more of the outcome is better.
+        missing: Whether an empty outcome is 0, or its row is left out.
+        cumulative: Whether each row holds the totals up to its period.
+    """
+
+    columns: Mapping[str, str | None] = field(default_factory=dict)
+    goal: Goal | None = None
+    missing: Missing | None = None
+    cumulative: bool | None = None
+
+    def __post_init__(self) -> None:
+        for name, value, allowed in (("goal", self.goal, ("min", "max")), ("missing", self.missing, ("zero", "drop"))):
+            if value is not None and value not in allowed:
+                raise BadParameter(f"{name} must be '{allowed[0]}' or '{allowed[1]}', got {value!r}")
+
+    def naming(self, **columns: str) -> Reading:
+        """The same, with more columns named."""
+        return replace(self, columns={**self.columns, **columns})
+
+    def question(self, file: str, what: str, answers: Sequence[Reading]) -> BadParameter:
+        """The error that says what is open, and which options give each answer."""
+        changes = [
+            {name: value for name, value in vars(answer).items() if value != getattr(self, name)}
+            for answer in answers[:MOST_NAMED]
+        ]
+        flags = " or ".join(" ".join(_flag(*option) for option in change.items()) for change in changes)
+        keywords = ", ".join(f"{name}={value!r}" for name, value in changes[0].items())
+        return BadParameter(f"{file}: {what}. Add {flags} (in Python {keywords})")
+
+
+@dataclass(frozen=True)
+class Doubt:
+    """A second way to read a table. It becomes a question only if it gives another verdict.
+
+    Attributes:
+        what: What is open, as the beginning of the question.
+        taken: The reading that was followed.
+        other: The one that may be right as well.
+    """
+
+    what: str
+    taken: Reading
+    other: Reading
+
+
+def _flag(name: str, value: Any) -> str:
+    if isinstance(value, bool):
+        return f"--{name}" if value else f"--no-{name}"
+    if isinstance(value, Mapping):
+        value = ",".join(f"{role}={column or 'none'}" for role, column in value.items())
+    return f"--{name} {shlex.quote(value)}"

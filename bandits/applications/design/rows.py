@@ -1,0 +1,144 @@
+"""Rows of a table of results, with access to columns by their role, and what was noted while they were read."""
+
+from __future__ import annotations
+
+import unicodedata
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.columns import is_number
+from ...io.tables.table import Table, as_text
+from ...numerics.arrays import FloatArray, IntArray
+from ...text.wording import count
+from .columns import MOST_VARIANTS, OUTCOMES, is_yes_no, unused
+from .names import USUAL, affirmed
+from .questions import Doubt, Reading
+
+
+@dataclass
+class Rows:
+    """The rows of a table, with the name of the column of each role.
+
+    Attributes:
+        table: The rows that are left.
+        columns: Names of columns by their role.
+        used: Roles that were read as numbers.
+        notes: What was assumed or left out, a sentence each.
+        reading: What the user said about the table.
+        doubts: Other readings that may be right.
+    """
+
+    table: Table
+    columns: dict[str, str]
+    used: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    reading: Reading = field(default_factory=Reading)
+    doubts: list[Doubt] = field(default_factory=list)
+
+    @property
+    def outcome(self) -> str:
+        """The role of the column that is judged."""
+        return next(role for role in OUTCOMES if role in self.columns)
+
+    @property
+    def are_totals(self) -> bool:
+        """Whether a row stands for several visitors."""
+        return "visitors" in self.columns
+
+    def others(self) -> list[str]:
+        """The date and all columns without a role, if they vary."""
+        roles = {role: name for role, name in self.columns.items() if role != "date"}
+        return [name for name in unused(self.table, roles) if self.table.frame[name].nunique(dropna=False) > 1]
+
+    def levels(self, *names: str) -> IntArray:
+        """For each row, the number of its entry in a column, or of its entries in several; an empty one counts, too."""
+        codes = combined([self.table.frame[name].factorize(use_na_sentinel=False)[0] for name in names])
+        return np.zeros(len(self.table), dtype=np.int64) if codes is None else codes
+
+    def is_label(self, name: str) -> bool:
+        """Whether the entries of a column may name something: they are no fractions."""
+        column = self.table.frame[name]
+        return column.dtype.kind != "f" or bool((column.dropna() % 1 == 0).all())
+
+    def question(self, what: str, *answers: Reading) -> BadParameter:
+        """The error that says what is open, and which options give each answer."""
+        return self.reading.question(self.table.name, what, answers)
+
+    def decisive(self, doubt: Doubt, first: str, second: str) -> BadParameter:
+        """The question for a doubt whose two readings have these winners."""
+        return self.question(f"{doubt.what}. That decides whether {first} or {second} wins", doubt.taken, doubt.other)
+
+    def column(self, role: str) -> Any:
+        """The column that has a role."""
+        return self.table.frame[self.columns[role]]
+
+    def keep(self, wanted: Any, what: str) -> None:
+        """Go on with the wanted rows, and note how many were left out; ``what`` describes those."""
+        if not wanted.all():
+            self.table = self.table.rows(wanted)
+            self.notes.append(f"left out {count(int((~wanted).sum()), 'row')} {what}")
+
+    def numbers(self, role: str, *, empty_is_0: bool = False) -> FloatArray:
+        """A column as numbers."""
+        name = self.columns[role]
+        whole = role in ("visitors", "conversions")
+        column = self.column(role)
+        table = self.table
+        if not is_number(column) and is_yes_no(column) and (yes := affirmed(column.dropna().unique())) is not None:
+            table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
+        values = table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
+        note = f"counted {count(empty := int(column.isna().sum()), 'empty cell')} of '{name}' as 0"
+        self.notes += [note] * (empty > 0 and note not in self.notes)
+        if role in ("visitors", "conversions", "rate", "squares", "sd") and values.size and values.min() < 0:
+            raise BadParameter(f"{self.table.name}: column '{name}' holds {values.min():g}, expected 0 or more")
+        self.used.append(role)
+        return values
+
+    def variants(self) -> tuple[tuple[str, ...], IntArray]:
+        """Names in the order of the table, sorted if rows are visitors, and the index of each row's variant."""
+        import pandas as pd
+
+        codes, entries = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
+        names = [as_text(entry) for entry in entries]
+        if entries.dtype.kind in "biuf":
+            names = [f"{self.columns['variant']} {name}" for name in names]
+        first = dict[str, str]()  # the first spelling of each name
+        same = [first.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
+        if not 2 <= len(first) <= MOST_VARIANTS:
+            raise BadParameter(
+                f"{self.table.name}: column '{self.columns['variant']}' has {len(first):,} different entries, expected "
+                f"2 to {MOST_VARIANTS} variants; if another column names them, add --columns variant=NAME"
+            )
+        self.notes += [f"took '{name}' for '{other}'" for name, other in zip(names, same, strict=True) if name != other]
+        order = {name: k for k, name in enumerate(first.values())}
+        return tuple(order), np.array([order[name] for name in same], dtype=np.int64)[codes]
+
+    def read(self) -> str:
+        """A remark that says which column was read for which role."""
+        roles = ("variant", *(role for role in USUAL if role in self.used))
+        return "read " + ", ".join(f"{role} from '{self.columns[role]}'" for role in roles)
+
+
+def reshaped(table: Table, frame: Any, *remarks: str) -> Table:
+    """A table with other rows or columns. Of the cells as they were written, it remembers only which had a unit."""
+    written = {name: frame[name] for name in table.written if name in frame.columns}
+    return replace(table, frame=frame, remarks=(*table.remarks, *remarks), written=written, labels={})
+
+
+def combined(levels: list[IntArray]) -> IntArray | None:
+    """One number for each combination of entries; None without any."""
+    number = None
+    for more in levels:
+        number = more if number is None else np.unique(number * (more.max() + 1) + more, return_inverse=True)[1]
+    return number
+
+
+def crossed(levels: IntArray, variant: IntArray, weights: FloatArray | None = None) -> FloatArray:
+    """Rows, or the sum of their weights, for each variant and level: (K, L)."""
+    n_variants = int(variant.max()) + 1
+    n_levels = int(levels.max()) + 1
+    sums = np.bincount(variant * n_levels + levels, weights, n_variants * n_levels)
+    return sums.reshape(n_variants, n_levels).astype(np.float64)

@@ -1,0 +1,87 @@
+"""One table from a file or a sheet for each variant."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from ...errors import BadParameter
+from ...io.tables.files import read_table
+from ...io.tables.frames import is_frame
+from ...io.tables.sheets import read_sheets
+from ...io.tables.table import Table
+from ...text.wording import some
+from .columns import LIKELY, variant_evidence
+
+
+def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
+    """Read a table, or stack several with a column that says where each row is from.
+
+    Args:
+        data: A file or a frame; a list of files; or files or frames by the names of their variants.
+        decimal: The decimal mark, where a number does not show it.
+        variant: The column with the variants, if the user named one.
+    """
+    if isinstance(data, list | tuple):
+        if any(map(is_frame, data)):
+            raise BadParameter("frames in a list have no names: pass a dict, such as {'A': first, 'B': second}")
+        stems = [Path(path).name.partition(".")[0] for path in data]
+        data = dict(zip(stems if len(set(stems)) == len(data) else map(str, data), data, strict=True))
+    if isinstance(data, Mapping):
+        if not data or not all(is_frame(part) or isinstance(part, str | Path) for part in data.values()):
+            raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
+        tables = {str(name): read_table(part, decimal=decimal) for name, part in data.items()}
+        return _stacked(tables, "file", some([table.name for table in tables.values()], "and"))
+    alike = alike_sheets(data, decimal)
+    if alike and not _has_variants(next(iter(alike.values())), variant):
+        return _stacked(alike, "sheet", str(data))
+    return read_table(data, decimal=decimal)
+
+
+def alike_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
+    """The first sheet of a workbook and those with its columns; none unless these are several."""
+    sheets = read_sheets(data, decimal)
+    columns = [set(sheet.frame.columns) for sheet in sheets.values()]
+    alike = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == columns[0]}
+    return alike if len(alike) > 1 else {}
+
+
+def all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:
+    """The rows of all sheets that may continue the first, if `read_results` takes only that; else None."""
+    alike = alike_sheets(data, decimal) if isinstance(data, str | Path) else {}
+    if not alike or not _has_variants(next(iter(alike.values())), variant):
+        return None
+    return _stacked(alike, "sheet", f"{data}, sheets {some([repr(name) for name in alike], 'and')}")
+
+
+def _has_variants(table: Table, variant: str | None) -> bool:
+    """Whether a table compares variants by itself."""
+    frame = table.frame
+    if variant is not None:
+        return variant != "sheet" and table.column(variant).nunique() > 1
+    return any((variant_evidence(table, name) or 0) >= LIKELY and frame[name].nunique() > 1 for name in frame.columns)
+
+
+def _stacked(tables: Mapping[str, Table], source: str, name: str) -> Table:
+    """The rows of all tables. The name of a row's table is its variant, unless a column says that."""
+    import pandas as pd
+
+    first = next(iter(tables.values()))
+    for table in tables.values():
+        if set(table.frame.columns) != set(first.frame.columns):
+            raise BadParameter(
+                f"{table.name} has the columns {', '.join(table.frame.columns)}, but {first.name} has "
+                f"{', '.join(first.frame.columns)}: give all the same columns"
+            )
+    frame = pd.concat([table.frame for table in tables.values()], ignore_index=True)
+    remarks = [*dict.fromkeys(remark for table in tables.values() for remark in table.remarks)]
+    if not _has_variants(Table(name, frame), None):
+        remarks.append(f"took each {source} for a variant: {', '.join(tables)}")
+        source = "variant"
+    frame[source] = [label for label, table in tables.items() for _ in range(len(table))]
+    written = {
+        column: pd.concat([table.as_written(column) for table in tables.values()], ignore_index=True)
+        for column in first.written
+    }
+    return Table(name, frame, tuple(remarks), written)

@@ -1,0 +1,155 @@
+"""The log on which a fixed policy is evaluated: read and checked by the environment `logged`, with its design."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.files import is_file, read_table
+from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.logs import frame_of_feedback
+from ...io.tables.table import Table
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.streams import Streams
+from ...simulation.specs import Spec, environment
+from ..design.design import Design
+from ..design.questions import Reading
+from .log_design import ask_for_action, check_roles, log_design, rewritten
+
+
+@dataclass(frozen=True, eq=False)
+class FixedLog:
+    """A log of n rows.
+
+    Attributes:
+        about: What `Logged.about` says.
+        feedback: What `Logged.bandit_feedback` returns.
+        rows: A data frame of what was known before each arm was chosen, cleaned as tables are.
+        raw: The same with the user's own cells, if the log was given as a data frame; of a file, codes as texts.
+        contexts: The contexts that came with the log as an array, (n, d); None for a table.
+        numbered: Whether its arms are known by number, as those of an environment are.
+        table: The table as it was read; None for a built-in log.
+        design: Its units and strata; None if they were not looked for.
+        kept: Which of the rows count, if strata leave some out. ``about`` and ``feedback`` then are of these alone.
+    """
+
+    about: Mapping[str, Any]
+    feedback: Mapping[str, Any]
+    rows: Any
+    raw: Any
+    contexts: FloatArray | None
+    numbered: bool
+    table: Table | None = None
+    design: Design | None = None
+    kept: IntArray | None = None
+
+    @property
+    def arms(self) -> list[str]:
+        """Names of the arms, in the order of their numbers."""
+        return [row["arm"] for row in self.about["by_arm"]]
+
+    @property
+    def unit(self) -> IntArray | None:
+        """Number of the independent unit of each row that counts; None if rows are independent."""
+        if self.design is None or self.design.unit is None:
+            return None
+        return np.unique(self.counted(self.design.unit.number), return_inverse=True)[1]
+
+    def counted(self, values: Any) -> Any:
+        """The entries of the rows that count."""
+        return values if self.kept is None else values[self.kept]
+
+
+def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
+    """The parameters of `Logged` for a log in any form."""
+    given = {name: value for name, value in options.items() if value is not None}
+    if isinstance(log, Spec) and (log.kind, log.name) == ("environment", "logged"):
+        return {**log.given, **given}
+    if isinstance(log, Mapping):
+        try:
+            log = frame_of_feedback(log)
+        except ValueError as error:
+            raise BadParameter(f"the log is a dictionary: {error}. Pass other columns as a data frame") from error
+        if "position" in log.columns:
+            raise BadParameter("the log has several positions, and slates are not supported: keep the rows of one")
+        given = {"features": _context_columns(log), **given}
+    if not (isinstance(log, str | os.PathLike) or is_frame(log)):
+        what = log.label if isinstance(log, Spec) else type(log).__name__
+        raise BadParameter(
+            f"log must be a file, a data frame, environment('logged', ...) or obp's dictionary, got {what}"
+        )
+    return {"data": os.fspath(log) if isinstance(log, os.PathLike) else log, **given}
+
+
+def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
+    """Read a log, and test its propensities."""
+    import pandas as pd
+
+    about, feedback = _opened(parameters)
+    data = parameters["data"]
+    if isinstance(data, str) and not is_file(data):
+        rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
+        return FixedLog(about, feedback, rows, rows, feedback["context"], numbered=True)
+    table = read_table(data, decimal=parameters.get("decimal"))
+    if "action" not in parameters and "action" not in table.frame.columns:
+        ask_for_action(table, table.find(about["action"]))
+    if np.ptp(feedback["reward"]) == 0:
+        raise BadParameter(
+            f"{table.name}: column '{about['reward']}' is {about['mean']:g} in every row, so no policy can do better "
+            "than another: use a longer log"
+        )
+    rows = table.frame[table.others(about["action"], about["reward"], about["propensity"])]
+    names = _context_columns(rows)
+    if is_frame(data) and len(frame := pandas_frame(data)) == len(rows):  # a rule may ask for the text "007"
+        raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
+    else:
+        raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
+    return FixedLog(about, feedback, rows, raw, table.matrix(names) if names else None, numbered, table)
+
+
+def _holds_codes(table: Table, name: str) -> bool:
+    """Whether a column was read as whole numbers, and some were written with leading zeros."""
+    if name not in table.labels or (table.frame[name].dropna() % 1).any():
+        return False
+    return any(re.fullmatch(r"0\d+", str(cell)) for cell in table.as_written(name).unique())
+
+
+def with_design(log: FixedLog, parameters: Mapping[str, Any], reading: Reading) -> FixedLog:
+    """The log with its units, and with the propensities of each stratum if a fixed split changed."""
+    check_roles(reading)
+    if log.table is None:
+        if reading.columns:
+            raise BadParameter(f"{parameters['data']} is built in, and its design is known: leave out columns")
+        return log
+    design = log_design(log.table, log.about, reading)
+    if not (changes := rewritten(design, log.about)):
+        return replace(log, design=design)
+    about, feedback = _opened({**parameters, "digest": None, **changes})
+    kept = log.table.frame.index.get_indexer(changes["data"].index)
+    return replace(log, about=about, feedback=feedback, design=design, kept=kept)
+
+
+def _opened(parameters: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    spec = environment("logged", **parameters)
+    try:
+        logged = spec.build(Streams(0, 2))
+    except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
+        raise BadParameter(_named(str(error.__cause__ or error), spec, parameters)) from error
+    about = logged.about()
+    return about | {"note": about["note"] and _named(about["note"], spec, parameters)}, logged.bandit_feedback()
+
+
+def _named(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
+    """A message without the name that a data frame has in the cache."""
+    return text.replace(spec.given["data"], "the table") if is_frame(parameters["data"]) else text
+
+
+def _context_columns(frame: Any) -> list[str]:
+    """The columns that `frame_of_feedback` makes of an array of contexts."""
+    return [name for name in frame.columns if re.fullmatch(r"context \d+", name)]

@@ -1,0 +1,117 @@
+"""Off-policy evaluation of a fixed policy: IPS, SNIPS, the direct method and doubly robust."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from ...analysis.statistics.intervals import check_level
+from ...errors import BadParameter
+from ...simulation.specs import Spec
+from ...text.wording import some
+from ..design.questions import Reading
+from ..serving.observed import check_whole
+from .estimators import estimate
+from .fixed_log import FixedLog, declared, read_log, with_design
+from .policy_value import PolicyValue, doubts
+from .reward_model import cross_fitted
+from .targets import Target, target_of
+
+
+def evaluate_policy(
+    policy: Any,
+    log: Any,
+    *,
+    action: str | None = None,
+    reward: str | None = None,
+    propensity: str | None = None,
+    features: Sequence[str] | None = None,
+    model: Any = None,
+    folds: int = 5,
+    arms: Sequence[Any] | None = None,
+    contexts: Any = None,
+    draws: int | None = None,
+    level: float = 0.95,
+    seed: int = 0,
+    decimal: str | None = None,
+    columns: Mapping[str, str | None] | None = None,
+) -> PolicyValue:
+    """Off-policy evaluation of a fixed policy on a log: IPS, SNIPS, the direct method and doubly robust.
+
+    The policy must not have been trained or chosen on this log. For a policy that learns as it goes, see `clicks`.
+
+    Args:
+        policy: A `Policy`, which stays as it is; a rule, which takes a row as a dict and returns an arm or a dict of
+            the arms' probabilities; one such answer for all rows, or a list with one for each; or probabilities (n, K),
+            as an array or as a data frame whose columns are the arms.
+        log: A file or data frame, as for `clicks`; ``environment("logged", ...)``; or ``bandit_feedback`` of ``obp``.
+        action: Column with the arm that was shown, if it has no usual name.
+        reward: Column with its reward, likewise.
+        propensity: Column with the logging policy's probability of that arm, or "equal" or "shares".
+        features: Columns for the reward model. None takes up to 10 suitable ones, or all of ``obp``'s context.
+        model: Reward model: a regressor or classifier of scikit-learn, of which a copy is fitted to each arm. Default:
+            logistic or ridge regressions.
+        folds: Number of folds for cross-fitting.
+        arms: Names in the log of the policy's arms 0..K-1. Default: the names that a `Policy` has from its table;
+            else the log's in ascending order, if they are numbers or the log is an environment.
+        contexts: For a `Policy` that takes arrays, its context in each row. Default: the rows, or ``obp``'s context.
+        draws: Simulated choices for each row, if a `Policy` has no exact probabilities. Default: 3 to 100, by the
+            length of the log.
+        level: Two-sided confidence level.
+        seed: Seed of the folds.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+        columns: The "unit" whose rows are not independent, such as a user, the "date" or a "stratum": see `clicks`.
+
+    Returns:
+        A `PolicyValue`; ``print`` it. ``value`` is the doubly robust estimate, ``logging`` the log's mean reward, and
+        ``difference`` their paired difference, each as ``(value, low, high)``. ``values`` and ``differences`` have all
+        estimators, by "dr", "snips", "ips" and "dm". It also has ``effective_n``, ``remarks`` and ``as_json()``.
+
+    Raises:
+        BadParameter: The log cannot be read or contradicts its propensities, or the policy does not fit it.
+
+    Example:
+        >>> from bandits import evaluate_policy
+        >>> result = evaluate_policy(lambda row: "sport" if row["x0"] > 0.5 else "weather", "news_like")
+        >>> round(result.value.value, 2), round(result.logging.value, 2), result.direction
+        (0.08, 0.06, 'higher')
+    """
+    check_level(level)
+    check_whole("folds", folds, 2)
+    check_whole("seed", seed, 0)
+    options = {"action": action, "reward": reward, "propensity": propensity, "features": features, "decimal": decimal}
+    parameters = declared(log, options)
+    plain = read_log(parameters, numbered=isinstance(log, Spec))
+    read = with_design(plain, parameters, Reading(columns or {}, goal="max"))  # which leaves the rewards as they are
+    target = target_of(policy, plain, arms, contexts, draws)
+    result = _evaluated(target, read, model, folds, level, seed)
+    if read.design is not None:
+        for doubt in read.design.rows.doubts:
+            other = _evaluated(target, with_design(plain, parameters, doubt.other), model, folds, level, seed)
+            if other.direction != result.direction:
+                what = f"{doubt.what}. That decides whether the policy differs from the logging policy"
+                raise read.design.rows.question(what, doubt.taken, doubt.other)
+    return result
+
+
+def _evaluated(target: Target, log: FixedLog, model: Any, folds: int, level: float, seed: int) -> PolicyValue:
+    action, reward, propensity, x = (log.feedback[name] for name in ("action", "reward", "pscore", "context"))
+    probabilities, never_shown = target.on(log.arms)
+    unit = log.unit
+    probabilities = log.counted(probabilities)
+    if not probabilities[np.arange(len(action)), action].any():
+        chosen, shown = (some([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
+        raise BadParameter(
+            f"the policy chooses the logged arm in no row, so the log says nothing of it: its arms are {chosen}, and "
+            f"the log's are {shown}. Use the log's names, or give them in the policy's order with arms=[...]"
+        )
+    if unit is not None and not unit.any():
+        raise BadParameter("all rows belong to one unit, which does not show what is chance: name another column")
+    predicted = cross_fitted(model, x, action, reward, unit, folds, seed)
+    found = estimate(probabilities, action, reward, propensity, predicted, unit, level)
+    notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes] if log.design else []
+    used = f"Features of the reward model: {some(log.about['features'] or ['none'], 'and')}."
+    remarks = tuple(filter(None, [*doubts(found, log, never_shown), *target.remarks, log.about["note"], *notes, used]))
+    return PolicyValue(**vars(found), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

@@ -1,0 +1,163 @@
+"""The design of a click log, found as that of an A/B test, and what it changes in the estimates.
+
+less is better        the reward is turned round, so that policies can go on maximising it
+units                 effective sample sizes are divided by the design effect
+a split that changed  propensities that claim a fixed split are replaced by the arms' shares in each stratum
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.table import Table
+from ...numerics.arrays import FloatArray, IntArray
+from ..design.columns import LIKELY, say_the_same, unused, variant_evidence
+from ..design.design import Design, design_of, labelled_rows
+from ..design.estimates import Sample, compare, error_of
+from ..design.measures import ask_if_totals, find_goal
+from ..design.questions import Reading
+from ..design.rows import crossed
+from ..design.totals import refuse_several_tests
+
+ROLES = ("unit", "date", "stratum", "visitors")  # the others have their own options
+MOST_ARMS = 10  # that are told apart while the design is found; the rarer ones count as one
+MOST_EFFECT = 1.2  # of the design, for tests that take visitors to be independent
+PROPENSITY = "propensity within strata"
+
+
+def check_roles(reading: Reading) -> None:
+    """Refuse roles of columns that a log does not have."""
+    for role, name in reading.columns.items():
+        if role not in ROLES:
+            raise BadParameter(f"unknown column role '{role}': choose from {', '.join(ROLES[:-1])}")
+        if role == "visitors" and name not in (None, "none"):
+            raise BadParameter(f"a log has a row for each visitor. If '{name}' counts visitors, use bandits abtest")
+
+
+def ask_for_action(table: Table, action: str) -> None:
+    """Ask which column is the arm, if one was taken by its name, and another looks as much like it."""
+    least = max(LIKELY, variant_evidence(table, action) or 0)
+    for name in unused(table, {"variant": action}):
+        if (variant_evidence(table, name) or 0) >= least and not say_the_same(table.frame[action], table.frame[name]):
+            raise BadParameter(
+                f"{table.name}: cannot tell which column says what a visitor was shown. Add --action {action} or "
+                f"--action {name} (in Python action=)"
+            )
+
+
+def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Design:
+    """The design of a log, of which `Logged.about` or `LoggedPages.about` says this."""
+    given = {role: reading.columns.get(role) or "none" for role in ("unit", "date")}
+    named = {role: table.find(name) for role, name in given.items() if name != "none"}
+    columns = {"variant": table.find(about["action"]), "conversions": table.find(about["reward"]), **named}
+    logged = {role: table.find(about[role]) for role in ("propensity", "position") if about.get(role)}
+    rows = labelled_rows(table, columns | logged, reading)
+    refuse_several_tests(rows)
+    goal = find_goal(rows)
+    reward = table.numbers(columns["conversions"], "rewards")
+    arm = rows.levels(columns["variant"])
+    ask_if_totals(rows, reward)
+    pooled = np.minimum(np.argsort(np.argsort(-np.bincount(arm), kind="stable")), MOST_ARMS)[arm]
+    within = None if about["clicks"] is not None else np.zeros(len(arm))
+    sample = Sample(tuple(map(str, range(pooled.max() + 1))), pooled, np.ones(len(arm)), reward, within)
+    if "position" in logged:  # the rows of a page belong together by design
+        return Design(rows, sample, goal, None, None, (), sample.size)
+    propensity = _propensities(table, about, arm)
+    is_fixed = len(np.unique(propensity + 2 * arm)) == arm.max() + 1
+    return design_of(rows, sample, goal, stratify=is_fixed)
+
+
+def _propensities(table: Table, about: Mapping[str, Any], arm: IntArray) -> FloatArray:
+    """Those of a column, or else the arms' shares."""
+    name = about.get("propensity")
+    return table.numbers(name, "propensities") if name else np.asarray(np.bincount(arm)[arm] / len(arm))
+
+
+def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
+    """Parameters of the environment that the design changes, with a frame as ``data``; none if it changes nothing."""
+    rows = design.rows
+    sample = design.sample
+    changes: dict[str, Any] = {}
+    frame = rows.table.frame
+    action = rows.columns["variant"]
+    reward = rows.columns["conversions"]
+    if design.goal == "min":
+        name = changes["reward"] = f"{'not' if sample.within is None else 'minus'} {reward}"
+        frame = frame.drop(columns=reward).assign(**{name: (sample.within is None) - sample.total})
+    if design.strata:
+        arm = rows.levels(action)
+        seen = crossed(sample.strata, arm)
+        complete = seen.min(axis=0)[sample.strata] > 0
+        if not complete.any():
+            raise BadParameter(
+                f"{rows.table.name}: no entry of '{design.strata[0]}' has visitors of all arms, so a difference may be "
+                "one between these. Keep the rows of arms that were shown at the same time, or use bandits abtest"
+            )
+        frame = frame.drop(columns=[about["propensity"]] if about.get("propensity") else [])
+        frame = frame.assign(**{PROPENSITY: (seen / seen.sum(axis=0))[arm, sample.strata]})[complete]
+        changes["propensity"] = PROPENSITY
+    return {"data": frame, "action": action, "reward": reward} | changes if changes else {}
+
+
+def design_effect(design: Design, about: Mapping[str, Any]) -> float:
+    """How many times the variance of a difference between arms exceeds that of independent rows; at least 1.
+
+    It includes the width of Student's t for few units.
+    """
+    from scipy.special import ndtri, stdtrit
+
+    if design.unit is None:
+        return 1.0
+    rows = design.rows
+    sample = design.sample
+    effects = [1.0]
+    weight = 1 / _propensities(rows.table, about, rows.levels(rows.columns["variant"]))
+    by_unit = replace(sample, size=weight, total=weight * sample.total, within=np.zeros(len(weight)))
+    by_row = replace(by_unit, unit=np.arange(len(weight)))
+    for k in range(1, len(sample.names)):
+        units = compare(by_unit, 0, k)
+        independent = compare(by_row, 0, k)
+        if units is None or independent is None or error_of(independent.test) == 0:
+            continue
+        if math.isnan(error_of(units.test)):
+            raise BadParameter(
+                f"{rows.table.name}: an arm was shown to one entry of '{design.unit.column}' only, which does not show "
+                "what is chance. If these were not randomised, add --columns unit=none"
+            )
+        width = stdtrit(min(group.n for group in units.test) - 1, 0.975) / ndtri(0.975)
+        effects.append(float(width * error_of(units.test) / error_of(independent.test)) ** 2)
+    return max(effects)
+
+
+def with_design(about: Mapping[str, Any], design: Design, effect: float) -> dict[str, Any]:
+    """The summary of a log with its design, and with effective sample sizes that respect it."""
+    sizes = ("counts_as", "compared_as")
+    by_arm = [
+        arm | {size: max(round(arm[size] / effect), 2) for size in sizes if size in arm} for arm in about["by_arm"]
+    ]
+    notes = [about["note"], *(f"{note[0].upper()}{note[1:]}." for note in design.rows.notes)]
+    if design.goal == "min":
+        notes.append(f"Less is better, so all figures are those of '{about['reward']}'.")
+    if design.strata:
+        notes.append(
+            f"The split changed along '{design.strata[0]}', so propensities are the arms' shares within its entries, "
+            f"and only the {about['rows']:,} rows count whose entry has all arms."
+        )
+    if effect > MOST_EFFECT and design.unit:
+        notes.append(
+            f"Rows with the same '{design.unit.column}' are alike, so {effect:.1f} rows count as one for the arms. "
+            "Intervals of policies that learn ignore this, and are too narrow."
+        )
+    return {
+        **about,
+        "by_arm": by_arm if effect > 1 else about["by_arm"],
+        "rule": about["rule"] if effect <= MOST_EFFECT else None,
+        "note": " ".join(filter(None, notes)) or None,
+        "design": design.as_dict(),
+    }

@@ -1,0 +1,93 @@
+"""Cross-fitted reward model of the direct method and the doubly robust estimator.
+
+The default is a regression for each arm, logistic for rewards of 0 and 1 and else linear, shrunk towards one that all
+arms share. Each of the d standardised features has a prior variance of 1 / d, so that many features do not overfit.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from ...analysis.statistics.regression import logistic, logistic_regression, ridge_regression
+from ...errors import BadParameter, in_one_line
+from ...numerics.arrays import FloatArray, IntArray
+from .estimators import is_binary
+
+
+def cross_fitted(
+    model: Any, x: FloatArray, action: IntArray, reward: FloatArray, unit: IntArray | None, folds: int, seed: int
+) -> FloatArray:
+    """Predict every arm's reward in each row, (n, K), from the other folds; the rows of a unit share a fold.
+
+    ``model`` is an estimator of scikit-learn, or None for the default. The features x (n, d) end with a 1.
+    """
+    binary = is_binary(reward)
+    n_arms = int(action.max()) + 1
+    fit: Callable[..., FloatArray] = partial(_shrunk, binary) if model is None else partial(_by_arm, model)
+    if model is not None:
+        _check(model, binary)
+    unit = np.arange(len(action)) if unit is None else unit
+    fold = np.random.default_rng(seed).permutation(int(unit.max()) + 1)[unit] % folds
+    predicted = np.empty((len(action), n_arms))
+    for held_out in (fold == f for f in np.unique(fold)):
+        rest = ~held_out
+        predicted[held_out] = fit(x[rest], action[rest], reward[rest], x[held_out], n_arms)
+    return predicted
+
+
+def _shrunk(
+    binary: bool, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
+) -> FloatArray:
+    """The default model's predictions for the features ``new``."""
+    fit = logistic_regression if binary else ridge_regression
+    d = x.shape[1]
+    mean, sd = (0.0, 1.0) if binary else (reward.mean(), reward.std() or 1.0)
+    y = (reward - mean) / sd
+    ones = np.ones(len(reward))
+    shared = fit(x, y, ones, np.zeros(d), np.append(np.full(d - 1, d), 1e-3))
+    theta = np.tile(shared, (n_arms, 1))
+    for k in np.unique(action):
+        mine = action == k
+        theta[k] = fit(x[mine], y[mine], ones[mine], shared, np.append(np.full(d - 1, d), 1.0))
+    linear = new @ theta.round(6).T  # rounded, so that every machine has the same
+    return logistic(linear) if binary else np.clip(mean + sd * linear, reward.min(), reward.max())
+
+
+def _by_arm(
+    model: Any, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
+) -> FloatArray:
+    """The predictions of a copy of the estimator for each arm; the mean where there is nothing to fit."""
+    predicted = np.empty((len(new), n_arms))
+    for k in range(n_arms):
+        mine = action == k
+        if x.shape[1] == 1 or len(np.unique(reward[mine])) < 2:
+            predicted[:, k] = reward[mine].mean() if mine.any() else reward.mean()
+            continue
+        fitted = _unfitted(model)
+        try:
+            fitted.fit(x[mine, :-1], reward[mine])
+            is_classifier = hasattr(fitted, "predict_proba")
+            predicted[:, k] = fitted.predict_proba(new[:, :-1])[:, 1] if is_classifier else fitted.predict(new[:, :-1])
+        except ValueError as error:
+            raise BadParameter(f"model failed on an arm with {mine.sum():,} rows: {in_one_line(error)}") from error
+    if not np.isfinite(predicted).all():
+        raise BadParameter("model predicts NaN or infinity: pass another, or leave it out")
+    return predicted
+
+
+def _unfitted(model: Any) -> Any:
+    if not hasattr(model, "__sklearn_clone__"):
+        return copy.deepcopy(model)
+    return model.__sklearn_clone__()
+
+
+def _check(model: Any, binary: bool) -> None:
+    if isinstance(model, type) or not (hasattr(model, "fit") and hasattr(model, "predict")):
+        raise BadParameter(f"model must be an estimator of scikit-learn, such as Ridge(), got {model!r:.80}")
+    if hasattr(model, "predict_proba") and not binary:
+        raise BadParameter(f"rewards are not 0 or 1, and {type(model).__name__} is a classifier: pass a regressor")

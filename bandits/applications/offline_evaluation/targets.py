@@ -1,0 +1,216 @@
+"""The target policy of an off-policy evaluation, as its probabilities of the log's arms in every row."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence, Sized
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.frames import is_frame, pandas_frame
+from ...numerics.arrays import FloatArray, IntArray
+from ...simulation.specs import Spec
+from ...text.wording import count, one_line, shortened, some
+from ..serving.policy import Policy
+from .fixed_log import FixedLog
+
+ALL_DRAWS = 300_000  # simulated choices for all rows together, by default
+DRAWS = 3, 100  # the least and the most for a row
+MOST_OTHERS = 100  # arms that a rule may choose and the log lacks
+TOLERANCE = 1e-3  # of a row's sum, as for rounded probabilities
+
+
+@dataclass
+class Target:
+    """A policy's probabilities.
+
+    Attributes:
+        arms: Names of its arms.
+        probabilities: Of each arm in each row, (n, K).
+        remarks: What a reader should know of them.
+    """
+
+    arms: Sequence[Any]
+    probabilities: FloatArray
+    remarks: list[str] = field(default_factory=list)
+
+    def on(self, logged: Sequence[str]) -> tuple[FloatArray, list[Any]]:
+        """Its probabilities of the log's arms, and the other arms that it chooses."""
+        table = np.zeros((len(self.probabilities), len(logged)))
+        others = []
+        for arm, column in zip(self.arms, self.probabilities.T, strict=True):
+            if (k := _find(arm, logged)) is not None:
+                table[:, k] += column
+            elif column.any():
+                others.append(arm)
+        return table, others
+
+
+def target_of(policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None) -> Target:
+    """The probabilities of a policy in any form that `evaluate_policy` takes."""
+    n = len(log.rows)
+    if isinstance(policy, Policy):
+        return _of_served(policy, log, arms, contexts, draws)
+    if contexts is not None or draws is not None:
+        raise BadParameter(f"contexts and draws are for a Policy, got a {type(policy).__name__}: leave them out")
+    if isinstance(policy, Spec):
+        raise BadParameter(
+            f"{policy.label} is no fixed policy: train a Policy with it, or replay it as it learns with bandits.clicks"
+        )
+    if callable(policy):
+        rows = log.raw.to_dict("records") if len(log.raw.columns) else [{}] * n
+        policy = [policy(_Row(row)) for row in rows]
+    elif isinstance(policy, str | int | np.number | Mapping):
+        policy = [policy] * n
+    target = _of_table(policy, log, arms)
+    if len(target.probabilities) != n:
+        raise BadParameter(f"policy must have a row for each of the log's {n:,}, got {len(target.probabilities):,}")
+    total = target.probabilities.sum(axis=1, keepdims=True)
+    if (bad := np.flatnonzero(~((target.probabilities >= 0) & (np.abs(total - 1) <= TOLERANCE)).all(axis=1))).size:
+        row = target.probabilities[bad[0]].tolist()
+        raise BadParameter(f"probabilities must be at least 0 and sum to 1, got {row!r:.80} in row {bad[0] + 1}")
+    target.probabilities = target.probabilities / total
+    return target
+
+
+class _Row(dict[str, Any]):
+    """A row for a rule, which says what it has if the rule asks for more."""
+
+    def __missing__(self, name: str) -> Any:
+        raise BadParameter(
+            f"the rule reads {name!r}, but a row has only what was known before the choice: "
+            f"{some([*map(repr, self)], 'and') if self else 'nothing'}"
+        )
+
+
+def _of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
+    """A data frame or an array of probabilities, or a list of answers: arms, or probabilities by name or position."""
+    import pandas as pd
+
+    if isinstance(table, list | tuple) and any(isinstance(answer, Mapping) for answer in table):
+        rows = [answer if isinstance(answer, Mapping) else {answer: 1.0} for answer in table]
+        names = list(dict.fromkeys(arm for row in rows for arm in row))
+        table = pd.DataFrame([[row.get(arm, 0.0) for arm in names] for row in rows], columns=pd.Index(names))
+    if isinstance(table, pd.Series | pd.DataFrame) and _is_reordered(table.index, log.raw.index):
+        raise BadParameter(
+            "policy has the log's index in another order: sort its rows as those of the log, or reset it"
+        )
+    by_name = is_frame(table) and hasattr(table, "columns")
+    if by_name and not isinstance(table, pd.DataFrame):
+        table = pandas_frame(table)
+    by_name = by_name and not isinstance(table.columns, pd.RangeIndex)
+    try:
+        array = np.asarray(table, dtype=None if hasattr(table, "__array__") else object)
+        array = array[..., 0] if array.shape[2:] == (1,) else array  # obp has an axis for positions
+        if array.ndim not in (1, 2):
+            raise ValueError(array.shape)
+        found = pd.factorize(array) if array.ndim == 1 else array.astype(np.float64)
+    except (TypeError, ValueError):
+        raise BadParameter(
+            "policy must be a Policy, a function of a row, or an arm or probabilities for each row, got "
+            + shortened(one_line(repr(table)))
+        ) from None
+    if array.ndim == 1:
+        return _of_choices(found[0], found[1].tolist(), log, arms)
+    return Target(_renamed([*table.columns], log, arms) if by_name else _numbered(array.shape[1], log, arms), found)
+
+
+def _is_reordered(index: Any, logged: Any) -> bool:
+    """Whether a pandas index has the log's labels in another order; the default one says nothing."""
+    return bool(not index.equals(logged) and index.tolist() != [*range(len(index))] and {*index} == {*logged})
+
+
+def _of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
+    """A deterministic policy, which takes these of the ``different`` arms, (n,); -1 stands for an empty answer."""
+    if (chosen < 0).any():
+        raise BadParameter(f"the policy has no arm for row {chosen.argmin() + 1}: give one for every row")
+    if len(different) > len(log.arms) + MOST_OTHERS:
+        raise BadParameter(
+            f"the policy has {len(different):,} different answers, and the log {len(log.arms)} arms: give an arm for "
+            "each row, or the probabilities of all arms"
+        )
+    return Target(_renamed(different, log, arms), (chosen[:, None] == np.arange(len(different))).astype(np.float64))
+
+
+def _of_served(policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None) -> Target:
+    problem = policy.problem
+    n = len(log.rows)
+    if problem.n_places is not None or problem.budgets is not None:
+        raise BadParameter("a Policy with slates or budgets cannot be evaluated: use one that chooses single arms")
+    names = _numbered(problem.n_arms, log, arms, problem.arm_names)
+    if contexts is None:
+        contexts = _contexts_for(policy, log)
+    elif (got := len(contexts) if isinstance(contexts, Sized) else 1) != n:
+        raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
+    draws = int(np.clip(ALL_DRAWS // n, *DRAWS)) if draws is None else draws
+    remarks = []
+    if policy.t:
+        remarks.append(
+            f"The policy has played {count(policy.t, 'round')}. If it learnt from rows of this log, the estimates are "
+            "too optimistic: evaluate it on other rows."
+        )
+    if not policy.exact:
+        remarks.append(
+            f"Its probabilities are from {count(draws, 'simulated choice')} for each row; the intervals include that "
+            "noise, which more draws= reduce."
+        )
+    return Target(names, policy.probabilities_many(contexts, draws=draws), remarks)
+
+
+def _contexts_for(policy: Policy, log: FixedLog) -> Any:
+    """What the policy would have been given for the rows of the log."""
+    context = policy.problem.context
+    if context is None or context.features is not None:
+        return len(log.rows)
+    if policy.problem.preparation is not None:
+        return log.rows
+    if log.contexts is not None and log.contexts.shape[1] == context.n_features and not context.per_arm:
+        return log.contexts
+    shape = (len(log.rows), context.n_features, *[policy.problem.n_arms] * context.per_arm)
+    raise BadParameter(f"the policy takes arrays, not the rows of this log: pass contexts= with the shape {shape}")
+
+
+def _renamed(answers: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> list[Any]:
+    """The arms that a policy names, or their entries of ``arms`` if it gives their numbers."""
+    if arms is None or not {*answers} <= {*range(len(arms))}:
+        return answers
+    return [_numbered(len(arms), log, arms)[int(number)] for number in answers]
+
+
+def _numbered(
+    n_arms: int, log: FixedLog, arms: Sequence[Any] | None, own: Sequence[str] | None = None
+) -> Sequence[Any]:
+    """The names of the arms 0..K-1: as given, or else where the log and the policy's ``own`` names leave no doubt."""
+    if arms is not None:
+        if isinstance(arms, str) or len({*arms}) != n_arms or len(arms) != n_arms:
+            raise BadParameter(f"arms must name the policy's {n_arms} arms, each once, got {arms!r:.80}")
+        return list(arms)
+    numbers = [_number(arm) for arm in log.arms]
+    if own and sum(_find(arm, log.arms) is not None for arm in own) == min(n_arms, len(log.arms)):
+        return own
+    if not own and n_arms == len(log.arms) and (log.numbered or None not in numbers):
+        return log.arms
+    if 0 in numbers and {*numbers} <= {*range(n_arms)}:
+        return range(n_arms)
+    named = f", {some([*map(repr, own)], 'and')}," if own else ""
+    raise BadParameter(
+        f"cannot tell which of the policy's {n_arms} arms{named} are the log's {some([*map(repr, log.arms)], 'and')}: "
+        "name them in the policy's order, with arms=[...]"
+    )
+
+
+def _find(arm: Any, logged: Sequence[str]) -> int | None:
+    """The number of an arm in the log, where 1 and 1.0 are the same; None if it is not there."""
+    if (name := str(arm).strip()) in logged:
+        return logged.index(name)
+    same = [k for k, other in enumerate(logged) if _number(other) is not None and _number(other) == _number(arm)]
+    return same[0] if len(same) == 1 else None
+
+
+def _number(name: Any) -> float | None:
+    try:
+        return float({"True": 1, "False": 0}.get(name, name))
+    except (TypeError, ValueError):
+        return None

@@ -1,0 +1,88 @@
+"""Fast path for many requests: linear agents of the package take them as the lanes of one batch."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.consecutive_rounds import consecutive_rounds
+from ...numerics.streams import Streams
+from ...protocol import Abilities, Problem, method
+from ...simulation.loop import MIN_LANES
+from ...simulation.specs import Spec
+from .chances import ELSEWHERE
+from .knowledge import take
+
+
+class Bulk:
+    """Serves many requests with an agent that has ``for_requests`` and ``learn_all``.
+
+    Contexts have the requests as their first axis.
+    """
+
+    def __init__(self, agent: Any, seed: int) -> None:
+        self._agent = agent
+        self._seed = seed
+
+    @classmethod
+    def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
+        """None for other agents, also for users' subclasses, and for problems whose rounds are more than a reward."""
+        plain = problem.n_places is None and problem.budgets is None and problem.observation_sd is None
+        return cls(agent, seed) if plain and spec.built_in and method(agent, "for_requests") else None
+
+    def chooses(self, n: int) -> bool:
+        """Whether `choose` and `probabilities` can make so many choices, and gain by it."""
+        return bool(self._agent.lanes_for(n))
+
+    def learns(self, n: int) -> bool:
+        """Whether `learn` can take so many rounds, and gains by it."""
+        return bool(self._agent.learns_all(n))
+
+    def choose(self, problem: Problem, first: int, contexts: FloatArray) -> IntArray:
+        """The arms of the rounds from ``first`` on; the agent stays as it is."""
+        arms = np.empty(len(contexts), dtype=np.int64)
+        streams = consecutive_rounds(self._seed, self._agent.lanes_for(len(arms)))
+        wide = self._agent.for_requests(problem, streams)
+        for start, requests, context in _blocks(contexts, streams.size):
+            arms[requests] = wide.act(first + start, context)[: len(requests)]
+        return arms
+
+    def probabilities(self, problem: Problem, t: int, contexts: FloatArray, draws: int) -> FloatArray:
+        """What `Chances.of_each` returns; ``draws`` is 1 if they are exact."""
+        found = np.zeros((len(contexts), problem.n_arms))
+        name = Abilities.of(self._agent).drawn_from
+        streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))
+        wide = self._agent.for_requests(problem, streams)
+        for start, requests, context in _blocks(contexts, streams.size, draws):
+            streams.agent.move(ELSEWHERE + start)
+            streams.ties.move(ELSEWHERE + start)
+            arms = wide.act(t, context)
+            if name is None:
+                np.add.at(found, (requests, arms[: len(requests)]), 1.0)
+            else:
+                found[requests] = getattr(wide, name).T[: len(requests)]
+        return np.asarray(found / found.sum(axis=1, keepdims=True))
+
+    def learn(self, features: FloatArray, arms: IntArray, rewards: Any) -> None:
+        """Learn from the features (n, d) of the played arms, and let every replication know what the first does."""
+        self._agent.learn_all(np.ascontiguousarray(features), arms, np.array(rewards, dtype=np.float64))
+        for value in take(self._agent).values():
+            if isinstance(value, np.ndarray) and value.shape[-1:] == (MIN_LANES,):
+                for lane in range(1, MIN_LANES):
+                    value[..., lane] = value[..., 0]
+
+
+def played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
+    """The features (n, d) of the played arms, from (n, d) or (n, d, K)."""
+    return contexts if contexts.ndim == 2 else contexts[np.arange(len(arms)), :, arms]
+
+
+def _blocks(contexts: FloatArray, size: int, times: int = 1) -> Iterator[tuple[int, IntArray, FloatArray]]:
+    """Blocks of lanes, with each request in so many: the first lane's number, their requests, and their context."""
+    total = len(contexts) * times
+    for start in range(0, total, size):
+        requests = np.minimum(np.arange(start, start + size), total - 1) // times  # the last one fills the block
+        yield start, requests[: total - start], contexts[requests].transpose(*range(1, contexts.ndim), 0).copy()

@@ -1,0 +1,232 @@
+"""Feature preprocessing in a service: prepare a raw row as the policy's table was, and notice arrays that are not."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import warnings
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...io.tables.encoders import name_of, same_encoder
+from ...io.tables.frames import is_frame, pandas_frame
+from ...problem import Preparation
+from ...protocol import FloatArray, Problem
+from .cells import Cells
+from .observed import context_of
+
+Row = Mapping[str, Any]
+
+_RARE = math.log(1e-6)  # the probability below which a prepared row does not look raw by chance
+
+
+class Rows:
+    """Converts what a service passes as a context: a row by the names of its columns, or an array."""
+
+    def __init__(self, problem: Problem) -> None:
+        self._problem = problem
+        self._table = None if problem.preparation is None else problem.preparation()
+        self._cells = None if self._table is None else Cells(self._table)
+        self._columns = self._cells.columns if self._cells else {}
+        self._warned: set[str] = set()
+
+    def context(self, given: Any) -> FloatArray | None:
+        """The context as the agent gets it: see `context_of`."""
+        table = self._table
+        if table is None:
+            if isinstance(given, Mapping) and self._problem.context is not None:
+                raise BadParameter(
+                    "context is a row with names, but the policy has no table to prepare it by: pass an array, or "
+                    "declare the policy with the environment of the table"
+                )
+            return context_of(self._problem, given)
+        if (row := self._as_row(table, given)) is not None:
+            assert self._cells is not None  # there is a table
+            values = self._cells.values({name: (row[name],) for name in self._columns}, self._warn)
+            return context_of(self._problem, _standardised(table, values[0]))
+        try:
+            seen = context_of(self._problem, given)
+        except BadParameter as error:
+            raise BadParameter(f"{error}. {self._advice()}") from None
+        if seen is not None and "scale" not in self._warned and (reason := _why_off_scale(table, seen[:, 0])):
+            self._warn("scale", f"context is not on the scale that the policy learnt: {reason}. {self._advice()}")
+        return seen
+
+    def contexts(self, given: Any) -> FloatArray:
+        """The contexts of n requests, (n, d) or (n, d, K): each is what `context` makes of it, without replications.
+
+        Args:
+            given: A data frame, a list of rows, or an array with the requests on its first axis.
+        """
+        facts = self._problem.context
+        if facts is None:
+            raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
+        if is_frame(given):
+            given = pandas_frame(given)
+        elif isinstance(given, str | Mapping) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
+            raise BadParameter(f"contexts must be a data frame, a list of rows or an array, got {given!r:.80}")
+        shape = (facts.n_features, self._problem.n_arms) if facts.per_arm else (facts.n_features,)
+        if not len(given):
+            return np.empty((0, *shape))
+        if self._table and self._cells and (columns := self._as_columns(given)) is not None:
+            features = _standardised(self._table, self._cells.values(columns, self._warn))
+            context_of(self._problem, features[_most_extreme(features)])
+            return features
+        rows = given.to_numpy() if is_frame(given) else given
+        if (array := _as_numbers(rows)) is None or array.shape[1:] != shape:
+            return np.stack([np.asarray(self.context(row))[..., 0] for row in rows])
+        for i in (0, _most_extreme(array)):
+            self.context(array[i])
+        return array
+
+    def rescaler(self, other: Problem, label: str) -> Callable[[FloatArray], FloatArray]:
+        """A function that brings the contexts (d,) of an environment to the scale of the policy's table."""
+        mine = self._table
+        if mine is None or other.preparation is None:
+            return np.asarray
+        theirs = other.preparation()
+        if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
+            raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
+        at = {source: i for i, source in enumerate(theirs.sources)}
+        words = {source.column for source in at if source.kind == "word"}
+        if not all(source in at or (source.kind == "word" and source.column in words) for source in mine.sources):
+            self._warn(label, f"{label} has other features than the policy's table: they are taken by position")
+            return np.asarray
+        same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
+        if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
+            return np.asarray
+        own = np.array([at.get(source, -1) for source in mine.sources])  # a word that their table lacks is 0
+        return lambda x: _standardised(mine, np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)[own])
+
+    def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
+        """The cells by the policy's names of the columns; None for an array.
+
+        A pandas Series or a named tuple is both: it is an array if it lacks a column or looks prepared.
+        """
+        named = given._asdict() if hasattr(given, "_asdict") else given
+        if not hasattr(named, "keys") or getattr(named, "ndim", 1) != 1:
+            return None
+        cells = self._renamed(dict(named.items()))
+        missing = [name for name in self._columns if name not in cells]
+        if not isinstance(given, Mapping) and (array := self._as_array(given)) is not None:
+            if missing:
+                return None
+            if not _why_off_scale(table, array):
+                self._warn("both", "context may be raw or prepared, and is taken as prepared: pass a dict or an array")
+                return None
+        if missing:
+            raise BadParameter(f"context has no column '{missing[0]}'. {self._advice()}")
+        return cells
+
+    def _as_columns(self, given: Any) -> Mapping[str, Sequence[Any]] | None:
+        """The cells of a data frame or of dicts, by the policy's names of the columns; None for anything else."""
+        if is_frame(given):
+            names = self._renamed({name: name for name in given.columns})
+            if self._columns.keys() <= names.keys():
+                return {name: _cells_of(given[names[name]]) for name in self._columns}
+            if not any(isinstance(name, str) for name in given.columns):
+                return None
+            missing = next(name for name in self._columns if name not in names)
+            raise BadParameter(f"contexts have no column '{missing}'. {self._advice()}")
+        if not all(isinstance(row, Mapping) for row in given):
+            return None
+        with suppress(KeyError):
+            return {name: [row[name] for row in given] for name in self._columns}
+        rows = [self._renamed(dict(row)) for row in given]
+        for i, row in enumerate(rows):
+            if missing_here := [name for name in self._columns if name not in row]:
+                raise BadParameter(f"contexts[{i}] has no column '{missing_here[0]}'. {self._advice()}")
+        return {name: [row[name] for row in rows] for name in self._columns}
+
+    def _renamed(self, cells: dict[Any, Any]) -> dict[Any, Any]:
+        """The same, also under the policy's names where these differ in letter case, spaces or underscores."""
+        if self._columns.keys() <= cells.keys():
+            return cells
+        alike = {_folded(name): value for name, value in cells.items()}
+        return {name: alike[_folded(name)] for name in self._columns if _folded(name) in alike} | cells
+
+    def _as_array(self, given: Any) -> FloatArray | None:
+        """What is given as a valid context (d,); None if it is none."""
+        with suppress(BadParameter):
+            if (seen := context_of(self._problem, given)) is not None:
+                return seen[:, 0]
+        return None
+
+    def _advice(self) -> str:
+        names = [f"{name!r}: ..." for name in self._columns]
+        return f"Pass a raw row as {{{', '.join(names[:5])}{', ...' * (len(names) > 5)}}}"
+
+    def _warn(self, topic: str, message: str) -> None:
+        """Warn once about each topic."""
+        if topic not in self._warned:
+            warnings.warn(message, stacklevel=4)
+            self._warned.add(topic)
+
+
+def has_table_for(other: Problem, problem: Problem) -> bool:
+    """Whether the contexts of another problem are from a table, and have the shape of those of this one."""
+    shapes = [p.context and (p.context.n_features, p.context.per_arm) for p in (other, problem)]
+    return other.preparation is not None and shapes[0] == shapes[1]
+
+
+def with_encoder(problem: Problem, encoder: Any) -> Problem:
+    """The problem of a saved policy whose encoder is given anew: as a name, a folder or a function."""
+    if problem.preparation is None or (table := problem.preparation()).encoder is None:
+        raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
+    return dataclasses.replace(problem, preparation=dataclasses.replace(table, encoder=name_of(encoder)))
+
+
+def _standardised(table: Preparation, values: FloatArray) -> FloatArray:
+    """The context for the features of one row, (n,), or of several, (rows, n)."""
+    context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
+    np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
+    return context
+
+
+def _cells_of(column: Any) -> Any:
+    """A column of pandas as an array of numbers, or else as a list."""
+    return column.to_numpy() if column.dtype.kind in "biuf" else column.tolist()
+
+
+def _as_numbers(rows: Any) -> FloatArray | None:
+    """Rows as a new array; None if they have names, or are not all numbers."""
+    if not isinstance(rows, np.ndarray) and any(hasattr(row, "keys") or hasattr(row, "_asdict") for row in rows):
+        return None
+    with suppress(TypeError, ValueError):
+        return np.array(rows, dtype=np.float64, order="C")
+    return None
+
+
+def _most_extreme(contexts: FloatArray) -> int:
+    """The first context with a NaN, or else that with the largest entry: if any is refused, this one is."""
+    return int(np.abs(contexts).argmax()) // int(contexts[0].size)
+
+
+def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
+    """Why an array (d,) is plainly no prepared row; None if it may be one.
+
+    Large raw values lie far outside the standardised range. Small ones, as of an embedding, lie inside the raw range,
+    which is too narrow for standardised values to hit in many features at once. An encoder's are small in any case.
+    """
+    if table.intercept and context[-1] != 1:
+        return f"its last entry is {context[-1]:g}, not the constant 1"
+    x = context[: len(table.sources)]
+    raw = x * table.sd + table.mean
+    width = table.high - table.low
+    if (far := (raw < table.low - width) | (raw > table.high + width)).any():
+        i = far.argmax()
+        low, high = ((bound[i] - table.mean[i]) / table.sd[i] for bound in (table.low, table.high))
+        return f"'{table.sources[i].column}' is {x[i]:g}, and was standardised to between {low:.2g} and {high:.2g}"
+    inside = (table.low <= x) & (x <= table.high)
+    if table.encoder is None and np.count_nonzero(inside) >= 0.9 * len(x) and np.log(table.sd[inside]).sum() < _RARE:
+        return "its values are as small as those of the table before standardisation"
+    return None
+
+
+def _folded(name: Any) -> str:
+    """A name without letter case, spaces and underscores."""
+    return "".join(filter(str.isalnum, str(name).casefold())) or str(name)

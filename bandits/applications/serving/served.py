@@ -1,0 +1,210 @@
+"""The state of a served agent, and its rounds: choosing, pending rewards and learning, on inputs that were checked."""
+
+from __future__ import annotations
+
+import math
+from collections import OrderedDict
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import BadParameter, PolicyFileError, UnsupportedProblem
+from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.streams import Streams
+from ...protocol import Abilities, Feedback, Problem, method
+from ...simulation.delays.round_state import RoundState
+from ...simulation.loop import MIN_LANES
+from ...simulation.pairing import build_for, problem_for
+from ...simulation.specs import Spec
+from ...simulation.validation import RoundValidator
+from .arms import Absence
+from .batches import Outcomes, Requests, each
+from .bulk import Bulk, played_features
+from .chances import Chances
+from .knowledge import difference, put, take, wipe
+from .observed import budgets_of, repeated
+from .problem import described, problem_of
+from .rows import Rows
+
+Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a round without a reward: its arm, and notes to remind the agent
+
+
+class ServedAgent:
+    """An agent with its pending rounds: the base of `Policy`, which checks the inputs."""
+
+    def __init__(self, spec: Spec, problem: Problem, horizon: int | None, seed: int, most_waiting: int) -> None:
+        self.spec = spec
+        self.horizon = horizon
+        self.seed = seed
+        self.most_waiting = most_waiting
+        self.t = 0
+        self._learnt = 0
+        self.left: FloatArray | None = None if problem.budgets is None else budgets_of(problem.budgets)
+        self._start(problem)
+
+    def _start(self, problem: Problem) -> None:
+        """Set up an agent that knows nothing yet."""
+        self.problem = problem_of(described(problem))
+        self._rows = Rows(self.problem)
+        self._agent = self._new_agent()
+        wipe(self._agent, self._new_agent())
+        self._validator = RoundValidator(self.problem, MIN_LANES)
+        self._round_state = RoundState(self._agent, self.problem)
+        self._reminded = False  # whether the agent was reminded of another round than the last
+        self._waiting: OrderedDict[int, Waiting] = OrderedDict()  # a dict looks long for its first entry
+        self._absence: Absence | None = None
+        self._bulk = Bulk.of(self._agent, self.spec, self.problem, self.seed)
+
+    def _check_learns_from_others(self, what: str) -> None:
+        if Abilities.of(self._agent).learns_own_choices:
+            raise BadParameter(f"agent {self.spec.label} learns only from arms that it chose: leave out {what}")
+
+    def _pending_arm(self, t: Any) -> Any:
+        """The arm of a round that waits for its reward."""
+        if not isinstance(t, int | np.integer):
+            raise BadParameter(f"t must be the whole number that act returned, got {t!r}")
+        if t not in self._waiting:
+            raise BadParameter(
+                f"round {t} is not pending: it was never played, already has its reward, or was dropped (see "
+                "most_waiting)"
+            )
+        return self._waiting[int(t)][0]
+
+    def _pending_arms(self, rounds: Sequence[Any]) -> list[Any]:
+        """The same for many rounds."""
+        if {*map(type, rounds)} == {int}:
+            with suppress(KeyError):
+                return [self._waiting[t][0] for t in rounds]
+        return each("t", self._pending_arm, rounds)
+
+    def _choose(self, seen: FloatArray | None, arm: Any = None, absent: Sequence[int] = ()) -> Any:
+        """Play the next round, with this arm or else the agent's; return the arm."""
+        t = self.t + 1
+        spent_all = arm is None and self.left is not None and (self.left < 1).any()
+        if absent:
+            if arm is not None:
+                raise BadParameter("arm and absent cannot be combined: pass only one of them")
+            arm = self._validator.action(self._without().choose(self._agent, t, seen, absent))[..., 0].tolist()
+        chosen = self._validator.action(self._agent.act(t, seen))[..., 0].tolist()
+        if arm is None or spent_all:
+            arm = self.problem.n_arms - 1 if spent_all else chosen
+        arm = tuple(arm) if isinstance(arm, list) else arm
+        notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
+        if played := method(self._agent, "played"):
+            played(t, repeated(arm))
+        self.t = t
+        self._reminded = False
+        self._waiting[t] = (arm, notes)
+        self._drop_oldest()
+        return arm
+
+    def _without(self) -> Absence:
+        """What leaves out absent arms."""
+        self._absence = self._absence or Absence(self.problem, self._new_agent)
+        return self._absence
+
+    def _drop_oldest(self) -> None:
+        while len(self._waiting) > self.most_waiting:
+            self._waiting.popitem(last=False)
+
+    def _learn(self, t: int, reward: float, shown: FloatArray | None, paid: FloatArray | None) -> None:
+        """Learn from a pending round."""
+        arm, notes = self._waiting.pop(t)
+        # each counts as a round of its own, because rewards that come together need different random numbers, and not
+        # as one before the last request: agents that forget count rounds
+        self._learnt = max(self._learnt + 1, self.t)
+        if t != self.t or self._reminded:
+            self._round_state.remind(self._learnt, [repeated(note) for note in notes])
+            self._reminded = True
+        if self.left is not None and paid is not None:
+            self.left -= paid
+        seen, cost = (None if values is None else repeated(values) for values in (shown, paid))
+        feedback = Feedback(np.full(MIN_LANES, float(reward)), np.full(MIN_LANES, math.nan), seen, cost)
+        self._agent.update(self._learnt, repeated(arm), feedback)
+
+    def _choose_many(self, requests: Requests, absent: Sequence[int]) -> IntArray:
+        """Play a round for each request; return the arms."""
+        n = len(requests)
+        contexts = requests.contexts
+        if self._bulk is None or contexts is None or not self._bulk.chooses(n):
+            arms = np.array([self._choose(seen, None, absent) for seen in requests], dtype=np.int64)
+            return arms if self.problem.n_places is None else arms.reshape(-1, self.problem.n_places)
+        if absent:
+            self._without().mark(absent)
+        arms = self._bulk.choose(self._without().problem if absent else self.problem, self.t + 1, contexts)
+        notes = zip(map(np.ndarray.copy, played_features(contexts, arms)[..., None]))  # a view would keep them all
+        self._waiting.update(enumerate(zip(arms.tolist(), notes, strict=True), start=self.t + 1))
+        self.t = self.t + n
+        self._reminded = True
+        self._drop_oldest()
+        return arms
+
+    def _learn_many(self, rounds: Sequence[int], arms: Sequence[Any], outcomes: Outcomes) -> None:
+        """Learn from pending rounds, which have these arms, in this order."""
+        if self._bulk is None or not self._bulk.learns(len(rounds)):
+            for t, reward, shown, paid in zip(rounds, *outcomes, strict=True):
+                self._learn(t, reward, shown, paid)
+            return
+        features = np.concatenate([self._waiting.pop(t)[1][0] for t in rounds]).reshape(len(rounds), -1)
+        self._bulk.learn(features, np.array(arms), outcomes.rewards)
+        self._learnt = max(self._learnt + 1, self.t) + len(rounds) - 1
+        self._reminded = True
+
+    def _learn_logged(self, requests: Requests, arms: Sequence[Any], outcomes: Outcomes) -> None:
+        """Play rounds with the given arms, and learn from each at once."""
+        n = len(requests)
+        contexts = requests.contexts
+        if self._bulk is None or contexts is None or not self._bulk.learns(n):
+            for seen, arm, reward, shown, paid in zip(requests, arms, *outcomes, strict=True):
+                self._choose(seen, arm)
+                self._learn(self.t, reward, shown, paid)
+            return
+        played = np.array(arms)
+        self._bulk.learn(played_features(contexts, played), played, outcomes.rewards)
+        self.t, self._learnt, self._reminded = self.t + n, max(self._learnt, self.t) + n, True
+
+    def _probabilities_many(self, requests: Requests, draws: int) -> FloatArray:
+        """The probabilities (n, K) in the next round; the agent stays as it is."""
+        streams = Streams(self.seed, MIN_LANES)
+        draws = 1 if Chances(self._agent, streams).exact else draws
+        if self._bulk is not None and requests.contexts is not None and self._bulk.chooses(len(requests) * draws):
+            return self._bulk.probabilities(self.problem, self.t + 1, requests.contexts, draws)
+        return Chances(self._copied(streams)[1], streams).of_each(self.t + 1, requests, self.problem.n_arms, draws)
+
+    def _copied(self, streams: Streams | None = None) -> tuple[dict[str, Any], Any]:
+        """What the agent knows, and a new one that knows the same.
+
+        Raises:
+            PolicyFileError: The agent keeps something that is neither an array nor a number.
+        """
+        knowledge = take(self._agent, public=self.spec.built_in)
+        new = self._new_agent(streams=streams)
+        put(knowledge, new)
+        if (path := difference(knowledge, take(new, public=self.spec.built_in))) is not None:
+            raise PolicyFileError(
+                f"agent {self.spec.label} cannot be saved or copied: its attribute '{path}' "
+                f"({type(knowledge.get(path)).__name__}) cannot be restored in a new agent. Keep what it learns in "
+                "arrays"
+            )
+        return knowledge, new
+
+    def _new_agent(self, problem: Problem | None = None, streams: Streams | None = None) -> Any:
+        """An agent that knows nothing yet.
+
+        Those of the package get the horizon only where they need it: more requests may come.
+        """
+        problem = problem or self.problem
+        streams = streams or Streams(self.seed, MIN_LANES)
+        if not self.spec.built_in:
+            return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
+        try:
+            return build_for(self.spec, problem_for(self.spec, problem, None), streams)
+        except UnsupportedProblem as error:
+            if self.horizon is not None:
+                return build_for(self.spec, problem_for(self.spec, problem, self.horizon), streams)
+            if "horizon" in str(error):
+                raise UnsupportedProblem(f"{error}, or pass the expected number of rounds as horizon=") from None
+            raise

@@ -1,0 +1,155 @@
+"""Search on shared items: the best of a few settings, such as prompts, each scored on the items of one test set."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import math
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import fields, is_dataclass, replace
+from itertools import accumulate, product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.streams import Streams
+from ...protocol import Feedback, Problem
+from ...registry import lookup
+from ...simulation.specs import Spec
+from .proposers import Ranges, key_of, size_of
+from .result import SearchResult, Try, summarised
+from .runner_up import runner_up
+
+ITEM = "item"  # the objective's argument; in the settings of a try, the position of its item
+
+
+def listed(items: Any) -> list[Any]:
+    """The items as a list; those of a data frame are its rows, as dicts."""
+    if hasattr(items, "iterrows"):
+        items = items.to_dict("records")
+    if isinstance(items, str | bytes | Mapping | Set) or not isinstance(items, Iterable):
+        raise BadParameter(f"items must be a list or a data frame, such as range(120), got {items!r:.60}")
+    if not (found := list(items)):
+        raise BadParameter("items is empty: give at least one item")
+    return found
+
+
+def lines_in(file: str) -> list[str]:
+    """The items of a text file: its lines that are not blank."""
+    try:
+        return [line for line in Path(file).read_text(encoding="utf-8-sig").split("\n") if line.strip()]
+    except (OSError, UnicodeError) as error:
+        why = getattr(error, "strerror", None) or "it is not UTF-8"
+        raise BadParameter(f"cannot read items from {file}: {why}. Give a text file with one item a line") from None
+
+
+def described(items: Sequence[Any]) -> str:
+    """Their number, and a hash by which a folder knows them again in another process."""
+    text = json.dumps(items, default=_plain, skipkeys=True)
+    return f"{len(items)} items, hash {hashlib.sha256(text.encode()).hexdigest()[:12]}"
+
+
+def _plain(value: Any) -> Any:
+    """An object as JSON can hold it, without memory addresses and the order of sets, which change."""
+    if hasattr(value, "tolist"):  # arrays and tensors
+        return value.tolist()
+    if hasattr(value, "tobytes"):  # images
+        return hashlib.sha256(value.tobytes()).hexdigest()
+    if is_dataclass(value):
+        return [getattr(value, field.name, None) for field in fields(value)]
+    if isinstance(value, Set):
+        return sorted(map(repr, value))
+    own = {name: v for name, v in getattr(value, "__dict__", {}).items() if isinstance(v, str | int | float)}
+    return [re.sub(r" at 0x\w+", "", repr(value)), {name: v for name, v in own.items() if not name.startswith("_")}]
+
+
+class ItemPlanner:
+    """Plans as `Planner` does, for an agent that shares items: the j-th try of every setting gets the same item.
+
+    The order of the items depends on the seed alone, so a larger budget asks for most evaluations of a smaller one.
+
+    Args:
+        spec: The agent. It gets the values of a phase at its end.
+        ranges: The search space, whose settings are the arms.
+        seed: Seed of the search.
+        tries: The budget.
+        n_items: Number of items.
+    """
+
+    def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, n_items: int) -> None:
+        if not lookup("agent", spec.name).abilities.shares_items:
+            raise BadParameter(f"{spec.label} does not compare settings on shared items: use correlated_halving")
+        if real := [name for name, values in ranges.items() if values.size == math.inf]:
+            raise BadParameter(
+                f"a search on items needs finitely many settings, but {real[0]} is an interval of real numbers: list "
+                "its values"
+            )
+        if tries < (n := int(size_of(ranges))):
+            raise BadParameter(f"a budget of {tries:,} is too small for {n:,} settings: give at least one try for each")
+        rows = product(*(values.grid for values in ranges.values()))
+        grid = (dict(zip(ranges, row, strict=True)) for row in rows)
+        self._arms = [*{key_of(ranges, settings): settings for settings in grid}.values()]  # a repeated one once
+        if len(self._arms) < 2:
+            raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")
+        streams = Streams(seed, 1)
+        problem = Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
+        self._agent = spec.build(problem, streams.for_agent())
+        self._ends = [*accumulate(getattr(self._agent, "phases", [1] * tries))]
+        if self._ends[-1] > tries:
+            raise BadParameter(f"{spec.label} plans more than the budget of {tries:,} tries: leave out its budget")
+        self._ranges = ranges
+        self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
+        self._played: list[int] = []  # the arm of each round
+        self._pulls = [0] * len(self._arms)
+        self._costs: list[float] = []  # of each round that has ended
+        self._told: list[list[float]] = [[] for _ in self._arms]  # costs as the agent got them, in the order of items
+
+    @property
+    def n_settings(self) -> int:
+        """Number of arms."""
+        return len(self._arms)
+
+    def batch(self, n: int, is_stored: Callable[[Mapping[str, Any]], bool]) -> Iterator[dict[str, Any]]:
+        """At most n settings of one phase, each with the position of its item; none after the last phase."""
+        begun = len(self._played)
+        end = next((end for end in self._ends if end > begun), begun)
+        for t in range(begun + 1, min(begun + n, end) + 1):
+            arm = int(self._agent.act(t)[0])
+            self._played.append(arm)
+            self._pulls[arm] += 1
+            yield self._arms[arm] | {ITEM: self._order[self._pulls[arm] - 1]}
+
+    def learn(self, costs: Sequence[float]) -> None:
+        """Take the costs of the last batch; less is better. A failure counts as the worst until the phase's end."""
+        self._costs += costs
+        if len(self._costs) not in self._ends:
+            return
+        finite = [*filter(math.isfinite, self._costs)] or [0.0]
+        worst = max(finite)
+        if worst == min(finite):  # else a setting that fails would equal one that works
+            worst += abs(worst) or 1.0
+        for t in range(sum(map(len, self._told)), len(self._costs)):
+            arm = self._played[t]
+            cost = self._costs[t] if math.isfinite(self._costs[t]) else worst
+            self._told[arm].append(cost)
+            self._agent.update(t + 1, np.array([arm]), Feedback(np.array([-cost]), np.zeros(1)))
+
+    def result(self, tries: list[Try], goal: str) -> SearchResult:
+        """Rank the settings by how long they survived, and then by their costs, and compare the first two."""
+        plain = [replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)]
+        means = {key_of(self._ranges, one.settings): one for one in summarised(plain, self._ranges, 1.0)}
+        by_arm = {arm: means[key] for arm, own in enumerate(self._arms) if (key := key_of(self._ranges, own)) in means}
+        winner = self._agent.answer()[0]
+        told = self._told
+        arms = sorted(by_arm, key=lambda arm: (arm != winner, -len(told[arm]), math.fsum(told[arm])))
+        ranking = [by_arm[arm] for arm in arms]
+        second = None
+        if len(arms) > 1:
+            leads = [behind - ahead for ahead, behind in zip(told[arms[0]], told[arms[1]], strict=False)]
+            second = runner_up(ranking[1].settings, np.array(leads), len(self._arms))
+        best = next(iter(ranking), None)
+        exhausted = min(self._pulls) == len(self._order)
+        return SearchResult(tries, best, [], goal, ranking, 0, exhausted, len(self._order), second)

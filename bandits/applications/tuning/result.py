@@ -1,0 +1,143 @@
+"""The result of a hyperparameter search: its evaluations, the mean of each setting, and the selection bias."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass, field
+from statistics import fmean, mean
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from scipy.special import ndtr, stdtrit
+
+from .proposers import Ranges, key_of
+from .ranking import ranked
+from .runner_up import RunnerUp
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+@dataclass(frozen=True)
+class Try:
+    """One evaluation of the objective function.
+
+    Attributes:
+        settings: The hyperparameters. In a search on items, ``item`` is the position of the item, from 0.
+        value: Value of the function; NaN if it failed.
+        seconds: How long it took.
+        error: Why it failed, or nothing.
+        n: Number of evaluations that ``value`` and ``seconds`` are the means of; above 1 only in a ranking.
+    """
+
+    settings: dict[str, Any]
+    value: float
+    seconds: float
+    error: str = ""
+    n: int = 1
+
+    @property
+    def label(self) -> str:
+        """The settings in a line: ``lr=0.01, depth=4``."""
+        return ", ".join(f"{name}={value}" for name, value in self.settings.items())
+
+
+@dataclass(frozen=True)
+class SearchResult:
+    """Result of `search`. ``print`` it for a summary.
+
+    Attributes:
+        tries: Every evaluation, in order.
+        best: The first of ``ranking``; None if no value is finite.
+        again: Values of the winner with new seeds. Their mean is fair; the value with which it won is too good.
+        goal: Whether the lowest or the highest value is best.
+        ranking: Each setting with its mean value, the best first. A mean of few tries counts for less than one of many,
+            and a failed try as the worst value of all. On items, those that were dropped last come first.
+        failed_again: Number of new seeds with which the winner failed; they are not in ``again``.
+        exhausted: Whether the search ended because every setting was tried, on every item if there are some.
+        n_items: Number of items; 0 in a search without.
+        runner_up: On items, the paired comparison of the first two of ``ranking``: the second's ``settings``, the
+            winner's ``wins``, ``losses`` and mean ``lead`` on ``n`` shared items, the 95 % interval from ``low`` to
+            ``high``, and whether the lead is ``significant``.
+    """
+
+    tries: list[Try]
+    best: Try | None
+    again: list[float]
+    goal: str
+    ranking: list[Try] = field(default_factory=list)
+    failed_again: int = 0
+    exhausted: bool = False
+    n_items: int = 0
+    runner_up: RunnerUp | None = None
+
+    @property
+    def table(self) -> pd.DataFrame:
+        """Settings and values of all tries, the best first."""
+        import pandas as pd
+
+        rows = [attempt.settings | {"value": attempt.value, "seconds": attempt.seconds} for attempt in self.tries]
+        return pd.DataFrame(rows).sort_values("value", ascending=self.goal == "min", ignore_index=True)
+
+    def __str__(self) -> str:
+        if self.best is None:
+            return f"All {len(self.tries)} tries failed: {self.tries[-1].error or self.tries[-1].value}"
+        if self.n_items:
+            return self._on_items(self.best)
+        averaged = f" as the mean of {self.best.n}" if self.best.n > 1 else ""
+        words = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}{averaged}."
+        if self.failed_again:
+            words += f" It failed with {self.failed_again} of {self.failed_again + len(self.again)} new seeds."
+        if self.exhausted:
+            words += " Every setting was tried. If values vary from run to run, take a seed, or search by ucb1."
+        if (n := len(self.again)) > 1:
+            half = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
+            words += (
+                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half:.2g}. That is the fair figure: who wins "
+                "has also been lucky."
+            )
+        elif (n := len(self.ranking or self.tries)) > 1:
+            words += (
+                f" If values have an error, such as that of a small test set, the best of {n} equal "
+                f"settings looks {luck(n):.1f} standard errors too good: measure it once on data that "
+                "chose nothing."
+            )
+        return words
+
+    def _on_items(self, best: Try) -> str:
+        label = ", ".join(f"{name}={value!r}" for name, value in best.settings.items())
+        lines = [
+            f"Best after {len(self.tries):,} tries: {label}, with a mean of {best.value:.4g} on {best.n:,} of "
+            f"{self.n_items:,} items ({'lower' if self.goal == 'min' else 'higher'} is better).",
+            str(self.runner_up or "Every other setting failed on all its items."),
+        ]
+        if failed := [attempt for attempt in self.tries if not math.isfinite(attempt.value)]:
+            lines.append(
+                f"{len(failed):,} of the tries failed, which counts as the worst value in comparisons, and is left out "
+                f"of means. The first: {failed[0].error or failed[0].value}"
+            )
+        if self.exhausted:
+            lines.append("Every setting was tried on every item.")
+        return "\n".join([*lines, "Selection makes the winner's mean optimistic: measure it on other items."])
+
+
+def luck(n: int) -> float:
+    """Selection bias: by how many standard errors the best of n equal configurations looks too good, on average."""
+    from scipy.integrate import quad
+
+    return float(quad(lambda x: x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1), -9, 9)[0])
+
+
+def summarised(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:
+    """One `Try` for each setting that has a finite value, with the mean of those; the best first."""
+    by_key: dict[Hashable, list[Try]] = {}
+    for attempt in tries:
+        by_key.setdefault(key_of(ranges, attempt.settings), []).append(attempt)
+    groups = list(by_key.values())
+    order = ranked([[sign * attempt.value for attempt in group] for group in groups])
+    finite = [[attempt for attempt in groups[i] if math.isfinite(attempt.value)] for i in order]
+    return [
+        Try(own[0].settings, mean(one.value for one in own), fmean(one.seconds for one in own), n=len(own))
+        for own in finite
+    ]

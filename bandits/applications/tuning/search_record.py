@@ -1,0 +1,204 @@
+"""The run folder of a search over neural trials: its growing list of trials, their values, and its winner."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, cast
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from ...errors import NotLogged, RunFolderError, did_you_mean
+from ...io.store.parts import facts_of
+from ...io.store.run_folder import RunFolder
+from ...neural.cell_table import describe
+from ...neural.experiment import NeuralExperiment
+from ...neural.trial_cells import TrainingCell, TrialCell
+from ...runs.continuity import check_sample
+from ...runs.declarations import reopen
+from ...runs.run import create, note_resumed
+from ...scheduler.progress import Progress
+from ...scheduler.settings import Settings
+from ...simulation.specs import alike
+
+_OPTIONS = {"metric": "--metric", "player": "--by", "space": "--sweep", "declared": "experiment, --set or --seed"}
+_END = "end"
+
+
+@dataclass(frozen=True)
+class _Curve:
+    """The metric of a trial.
+
+    Attributes:
+        replications: The values of each, by step. They may log at different steps, and end at different ones.
+        stopped, rung: Whether the trial was stopped, and the step that it was to reach.
+    """
+
+    replications: list[dict[int, float]]
+    stopped: bool
+    rung: int | None
+
+    @property
+    def steps(self) -> list[int]:
+        """The steps at which any replication has a value."""
+        return sorted(set[int]().union(*self.replications))
+
+    def mean(self, step: float = math.inf) -> float:
+        """The mean of each replication's first value at or after a step, or else of its last one."""
+        values = [own[min((at for at in own if at >= step), default=max(own))] for own in self.replications]
+        return sum(values) / len(values)
+
+    def at(self, step: int | None) -> float | None:
+        """The mean at a rung, or for None at the end; None if the trial was stopped before, and has not diverged."""
+        wanted = math.inf if step is None else step
+        reached = max(self.rung or 0, min(map(max, self.replications)))
+        return None if self.stopped and reached < wanted and math.isfinite(self.mean()) else self.mean(wanted)
+
+
+class SearchRecord:
+    """What a run folder holds of a search.
+
+    Args:
+        asked: What defines the search, apart from its budget.
+        budget: Replications in all.
+        out: A new folder, or one with the same search.
+        progress: Gets remarks.
+
+    Attributes:
+        tuned: The entry of that name in run.json.
+        values: Its values by cell and rung. A trial that runs again may not repeat its bits, so the log would not do.
+        cells: Trials and trainings, by key.
+        folder, facts, experiment: The run, while it is `opened`.
+
+    Raises:
+        RunFolderError: The folder holds another search.
+    """
+
+    folder: RunFolder
+    experiment: NeuralExperiment
+
+    def __init__(self, asked: Mapping[str, Any], budget: int, out: str | Path | None, progress: Progress) -> None:
+        self._out = out
+        self._progress = progress
+        self.facts: dict[str, Any] = {}
+        with suppress(RunFolderError):
+            self.facts = {} if out is None else RunFolder.open(out).facts()
+        self.tuned: dict[str, Any] = self.facts.get("tuned", {}) if self.facts else dict(asked)
+        for name, option in _OPTIONS.items():
+            if not alike(self.tuned.get(name), asked[name]):
+                what = f"a search with another {option}" if "space" in self.tuned else "another run"
+                raise RunFolderError(f"{out} holds {what}: choose another --out")
+        self._is_over = self.facts.get("status") == "complete" and budget == self.tuned["budget"]
+        if budget < self.tuned.get("budget", 0):
+            raise RunFolderError(f"{out} has a budget of {self.tuned['budget']}, got {budget}: it can only be raised")
+        self.tuned["budget"] = budget
+        self.values: dict[str, dict[str, float | None]] = self.tuned.setdefault("values", {})
+        self.cells: dict[str, TrialCell | TrainingCell] = {}
+        self._described: list[dict[str, Any]] = []
+        self._curves: dict[str, _Curve | None] = {}
+
+    @contextmanager
+    def opened(self, first: NeuralExperiment, settings: Settings) -> Iterator[None]:
+        """Lock the folder, after making it for an experiment with the first trial. Damaged parts are set aside.
+
+        Raises:
+            RunFolderError: The code has changed, and gives other values than those of the search.
+        """
+        goes_on = bool(self.facts)
+        if self._out is not None and goes_on:
+            self.folder, self.facts, stored = reopen(self._out, self._progress)
+            self.experiment = cast(NeuralExperiment, stored)
+            self.facts["tuned"] = self.tuned
+        else:
+            self.folder, self.facts, _ = create(first, self._out, settings, self._progress, tuned=self.tuned)
+            self.experiment = first
+        self.cells = {cell.key: cell for cell in self.experiment.plan()[0]}
+        self.tuned.pop("best", None)
+        with self.folder.locked() as alone:
+            if alone:
+                self.folder.remove_unfinished()
+            for key in self.cells:
+                for part, why in self.folder.unfit(key):
+                    self._progress.say(f"{part.path} {why}: set aside as {self.folder.set_aside(part)}, and run again")
+                    self.values.pop(key, None)
+                    self._is_over = False
+            if goes_on and not self._is_over:
+                furthest = sorted(filter(self.steps, self.values), key=lambda key: self.steps(key)[-1])[-1:]
+                jobs = self.experiment.jobs([self.cells[key] for key in furthest], settings, None)
+                check_sample(self.folder, self.facts, jobs, settings, self._progress)
+                note_resumed(self.facts)
+            yield
+
+    def declare(self, cell: TrialCell) -> None:
+        """Add a trial to the run, with the models that it needs, unless it is there."""
+        if cell.key not in self.cells:
+            self.cells |= {training.key: training for training in cell.trainings}
+            self.cells[cell.key] = cell
+            self.facts["experiment"]["trials"].append(cell.trial.as_json())
+
+    def value(self, key: str, step: int | None) -> float | None:
+        """The metric of a trial at a rung, or for None at its end; None if the trial has not come so far."""
+        rung = _END if step is None else str(step)
+        if rung not in self.values.get(key, {}):
+            curve = self._curve(key)
+            if curve is None or (value := curve.at(step)) is None:
+                return None
+            self.values.setdefault(key, {})[rung] = value if math.isfinite(value) else None
+        stored = self.values[key][rung]
+        return math.nan if stored is None else stored
+
+    def steps(self, key: str) -> list[int]:
+        """The steps at which a trial has logged the metric."""
+        curve = self._curve(key)
+        return [] if curve is None else curve.steps
+
+    def count(self, key: str) -> tuple[int, float, bool]:
+        """Count the steps of a trial that has just run. Return its last step and value, and whether it was stopped."""
+        self._curves.pop(key, None)
+        curve = self._curve(key)
+        assert curve is not None
+        self.values.setdefault(key, {})
+        self.tuned["steps"] = self.tuned.get("steps", 0) + curve.steps[-1]
+        return curve.steps[-1], curve.mean(), curve.stopped
+
+    def finish(self, sign: float, failed: Collection[str]) -> None:
+        """Name the best of the trials that have reached their end; ``sign`` makes the metric a cost."""
+        trials = [key for key, cell in self.cells.items() if isinstance(cell, TrialCell) and key not in failed]
+        ends = {key: sign * curve.mean() for key in trials if (curve := self._curve(key)) and not curve.stopped}
+        if finite := [key for key, cost in ends.items() if math.isfinite(cost)]:
+            self.tuned["best"] = min(finite, key=ends.__getitem__)
+
+    def write(self) -> None:
+        """Bring cells.parquet and run.json up to date."""
+        if new := list(self.cells.values())[len(self._described) :]:
+            rows, schema = describe(new)
+            self._described += rows
+            self.folder.write_cells(pa.Table.from_pylist(self._described, schema))
+        self.folder.write_facts(self.facts)
+
+    def _curve(self, key: str) -> _Curve | None:
+        """What the log has of a trial.
+
+        Raises:
+            NotLogged: The trial has ended without logging the metric.
+        """
+        if key not in self._curves:
+            parts = self.folder.unopened_parts(key)
+            self._curves[key] = self._read(self.folder.read_part(parts[0]), self.cells[key].label) if parts else None
+        return self._curves[key]
+
+    def _read(self, table: pa.Table, label: str) -> _Curve:
+        metric = self.tuned["metric"]
+        rows = table.filter(pc.equal(table["metric"], metric))
+        if not rows.num_rows:
+            known = sorted(set(table["metric"].to_pylist()))
+            raise NotLogged(f"{label} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
+        curves: dict[int, dict[int, float]] = {}
+        for row in rows.to_pylist():
+            curves.setdefault(row["replication"], {})[row["step"]] = row["value"]
+        until = facts_of(table).get("stopped")
+        return _Curve(list(curves.values()), until is not None, until and until["step"])

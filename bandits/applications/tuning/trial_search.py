@@ -1,0 +1,256 @@
+"""Search over the ranges of a neural experiment: an optimiser proposes trials, and ASHA may stop them early.
+
+The search is a source of jobs for the scheduler. It is a function of its seed and of the values that trials gave, which
+run.json holds. So a search that was killed goes on by starting again: what is known is not run.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, cast
+
+from ...errors import BadParameter
+from ...neural.early_stopping import Until
+from ...neural.experiment import NeuralExperiment
+from ...neural.trial_job import TrialJob
+from ...registry import lookup
+from ...runs.run import Run, follow
+from ...scheduler.jobs import Job
+from ...scheduler.progress import Progress, SilentProgress
+from ...scheduler.settings import Settings
+from ...scheduler.tasks import Result
+from ...simulation.specs import Spec, agent
+from ...simulation.values import read_call
+from .asha import Asha, AshaOptions, Leg
+from .search_record import SearchRecord
+from .trial_space import Candidate, TrialSpace, as_stored
+
+WIDTH = 4  # trials at once, unless more workers are asked for: up to so many, all give the same search
+MOST_FAILURES = 8  # if so many trials fail before any works, the fault is not in their settings
+
+
+def proposes_trials(player: Spec) -> bool:
+    """Whether an agent chooses settings from ranges, and not among the trials that an experiment has."""
+    return player.name == "asha" or lookup("agent", player.name).abilities.chooses_points
+
+
+@dataclass(frozen=True)
+class Objective:
+    """A metric, and the sign that makes it a cost: -1 if more of it is better."""
+
+    metric: str
+    sign: float
+
+
+def search_trials(
+    experiment: NeuralExperiment,
+    space: Mapping[str, Any],
+    objective: Objective,
+    budget: int,
+    player: Spec,
+    out: str | Path | None,
+    settings: Settings,
+    progress: Progress,
+    batch: int | None,
+) -> Run:
+    """Run a search, or go on with the one in ``out``. The arguments are those of `tune`."""
+    options = AshaOptions.of(player.given) if player.name == "asha" else None
+    sampler = player if options is None else _sampler(options.sampler)
+    experiment = experiment.replace(replications=1 if options is None else options.replications)
+    if (n_trials := budget // experiment.replications) < 2:
+        raise BadParameter(f"a budget of {budget} is too small: two trials need {2 * experiment.replications}")
+    asked = {
+        "metric": objective.metric,
+        "player": {"name": player.name, "parameters": player.as_json()["parameters"]},
+        "space": as_stored(space),
+        "declared": experiment.as_json(),
+    }
+    record = SearchRecord(asked, budget, out, progress)
+    one_by_one = lookup("agent", sampler.name).abilities.needs_each_value
+    width = record.tuned.setdefault("width", max(1 if one_by_one else WIDTH, settings.workers or 1))
+    if width < (settings.workers or 1):
+        progress.say(f"this search runs at most {width} trials at once, as it did at its start")
+    if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
+        settings = replace(settings, backend="pool")  # the work is not known in advance
+    trials = TrialSpace(experiment, space, sampler, width, progress.say)
+    search = _Search(trials, n_trials, objective, options, record, settings, progress, batch)
+    with record.opened(experiment.replace(trials=[search.first], against=(), about=()), settings):
+        run = follow(search, record.folder, record.facts, settings, _LinesOnly(progress))
+    if not run.interrupted:
+        from ...neural.checkpoints import remove_checkpoints
+
+        remove_checkpoints(record.cells)
+    return replace(run, cells=list(record.cells.values()))
+
+
+def _sampler(text: Any) -> Spec:
+    try:
+        name, parameters = read_call(str(text))
+    except ValueError:
+        name, parameters = str(text), {}
+    if not lookup("agent", name).abilities.chooses_points:
+        raise BadParameter(f"sampler of asha must be an optimiser, such as tpe or random_search, got {text}")
+    return agent(name, **parameters)
+
+
+class _LinesOnly(SilentProgress):
+    """A display without bars: the search has a line of its own for each result."""
+
+    def __init__(self, progress: Progress) -> None:
+        self._progress = progress
+
+    def say(self, *event: Any) -> None:
+        """Pass on the text, which comes last."""
+        self._progress.say(event[-1])
+
+    fail = say
+
+
+class _Search:
+    """A `JobSource` that runs the legs of `Asha` as jobs.
+
+    Args:
+        space: Proposes the trials.
+        n_trials: How many of them are tried.
+        objective: What decides.
+        options: Those of ASHA; None lets every trial run to its end.
+        record: What is known of the search.
+        settings, progress, batch: As for `tune`.
+
+    Attributes:
+        first: The first trial.
+    """
+
+    def __init__(
+        self,
+        space: TrialSpace,
+        n_trials: int,
+        objective: Objective,
+        options: AshaOptions | None,
+        record: SearchRecord,
+        settings: Settings,
+        progress: Progress,
+        batch: int | None,
+    ) -> None:
+        self._space = space
+        self._n_trials = n_trials
+        self._objective = objective
+        self._options = options
+        self._record = record
+        self._settings = settings
+        self._say = progress.say
+        self._batch = batch
+        self._trials: list[Candidate] = []
+        self._started = 0
+        self._running: dict[str, Job] = {}
+        self._failed = set[str]()  # in this call: the next one tries them again
+        self._new: list[Job] = []
+        self._asha: Asha | None = None
+        self._exists(0)
+        self.first = self._trials[0].cell.trial
+
+    def __call__(self, result: Result | None) -> Sequence[Job]:
+        """Take a result, and return the jobs that can start now."""
+        if result is not None:
+            self._take(result)
+        if len(self._failed) < MOST_FAILURES or self._record.values:
+            self._advance()
+        if not self._running:
+            self._record.finish(self._objective.sign, self._failed)
+        self._record.write()
+        new = self._new
+        self._new = []
+        return new
+
+    def _take(self, result: Result) -> None:
+        job = self._running.pop(result.task.job.key)
+        if result.data is None:
+            waiting = [key for key, other in self._running.items() if job.key in other.requires]
+            self._failed |= {job.key, *(self._running.pop(key).key for key in waiting)}
+        elif isinstance(job, TrialJob):
+            step, value, stopped = self._record.count(job.key)
+            n = next(n for n, trial in enumerate(self._trials, 1) if trial.cell.key == job.key)
+            where = f"at step {step:,}" if stopped else "at its end"
+            self._say(f"{n:>4}/{self._n_trials}  {job.label}: {self._objective.metric} {value:.4g} {where}")
+
+    def _advance(self) -> None:
+        """Start legs and take results, as far as these are known."""
+        if self._asha is None:
+            if (rungs := self._rungs()) is None:
+                return
+            eta = 1 if self._options is None else self._options.eta
+            self._asha = Asha(rungs, eta, self._record.tuned["width"], self._next_trial)
+        while True:
+            while (leg := self._asha.ask()) is not None:
+                self._cost(*self._target(leg))
+            if (leg := self._asha.awaited) is None or (cost := self._cost(*self._target(leg))) is None:
+                return
+            self._asha.tell(cost)
+            if leg.rung == 0:
+                self._space.learn(self._trials[leg.trial].proposal, cost)
+
+    def _target(self, leg: Leg) -> tuple[Candidate, int | None]:
+        """The trial of a leg, and the step at which it is stopped."""
+        return self._trials[leg.trial], [*self._record.tuned["rungs"], None][leg.rung]
+
+    def _rungs(self) -> list[int] | None:
+        """Steps of the rungs, with the end; None while a trial runs that will tell them."""
+        tuned = self._record.tuned
+        options = self._options
+        if "rungs" not in tuned:
+            logged = [1] if options is None else range(options.steps + 1) if options.steps else self._logged_steps()
+            if logged is None:
+                return None
+            *tuned["rungs"], tuned["last_step"] = [1] if options is None else options.rungs(logged)
+            if options is not None and tuned["rungs"]:
+                self._say(f"asha compares trials at step {', '.join(map(str, tuned['rungs']))} of {logged[-1]}")
+            elif options is not None:
+                self._say(
+                    f"warning: no trial is stopped, for asha has no rung in the first half of {logged[-1]} steps: log "
+                    f"{self._objective.metric} during training, or lower grace"
+                )
+        return [*tuned["rungs"], tuned["last_step"]]
+
+    def _logged_steps(self) -> list[int] | None:
+        """The steps of the first trial that reaches its end; None while it runs, or if none does."""
+        n = 0
+        while self._exists(n) and (cost := self._cost(self._trials[n], None)) is not None:
+            if math.isfinite(cost):
+                return self._record.steps(self._trials[n].cell.key)
+            n += 1
+        return None
+
+    def _next_trial(self) -> int | None:
+        if not self._exists(self._started):
+            return None
+        self._started += 1
+        return self._started - 1
+
+    def _exists(self, n: int) -> bool:
+        """Whether there is a trial with this number, which is at most the next; it is proposed if need be."""
+        if n == len(self._trials) < self._n_trials:
+            if (trial := self._space.propose()) is None:
+                self._n_trials = n
+            else:
+                self._trials.append(trial)
+        return n < len(self._trials)
+
+    def _cost(self, trial: Candidate, step: int | None) -> float | None:
+        """The cost of a trial at a step, or at its end. If it is not known: None, and the trial is run."""
+        key = trial.cell.key
+        self._record.declare(trial.cell)
+        if key not in self._running and (value := self._record.value(key, step)) is not None:
+            return self._objective.sign * value if math.isfinite(value) else math.inf
+        if key in self._failed:
+            return math.inf
+        if key not in self._running:
+            trainings = [cell for cell in trial.trainings if not self._record.folder.parts(cell.key)]
+            *needed, job = self._record.experiment.jobs([*trainings, trial.cell], self._settings, self._batch)
+            job = replace(cast(TrialJob, job), until=Until(self._objective.metric, step))
+            for new in (*(other for other in needed if other.key not in self._running), job):
+                self._running[new.key] = new
+                self._new.append(new)
+        return None

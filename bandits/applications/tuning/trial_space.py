@@ -1,0 +1,152 @@
+"""The search space of a neural experiment, and new trials from it as an optimiser proposes them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ...errors import BadParameter, UsageError
+from ...neural.experiment import NeuralExperiment
+from ...neural.trial_cells import TrainingCell, TrialCell
+from ...simulation.specs import Spec, written
+from ...simulation.sweeps import rows_of, versions
+from ...text.wording import one_line
+from .proposers import LOST, PointProposer, Proposal, key_of, size_of
+from .ranges import Range, ranges_of
+
+PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
+HOPELESS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
+_TRIAL = "trial"  # the choice among an experiment's trials; the name of any other range has a dot
+
+
+def as_stored(space: Mapping[str, Any]) -> dict[str, Any]:
+    """A search space as plain data, in which an interval is not taken for a list."""
+    intervals = {name: one for name, one in space.items() if isinstance(one, tuple)}
+    ends = {name: dict(zip(("low", "high"), one, strict=False)) for name, one in intervals.items()}
+    return dict(written({**space, **ends}))
+
+
+def from_stored(space: Mapping[str, Any]) -> dict[str, Any]:
+    """Read back what `as_stored` wrote."""
+    return {name: (one["low"], one["high"]) if isinstance(one, dict) else one for name, one in space.items()}
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A trial of a search.
+
+    Attributes:
+        cell: The trial.
+        trainings: The models that it needs.
+        proposal: Where it came from.
+    """
+
+    cell: TrialCell
+    trainings: list[TrainingCell]
+    proposal: Proposal
+
+
+class TrialSpace:
+    """Proposes different trials: those of an experiment, with values from the ranges.
+
+    Args:
+        experiment: Its trials are one more choice, as far as they differ in other parameters than those of the space.
+        space: For each ``name.parameter`` an interval, as a tuple, or a list of values.
+        sampler: An optimiser.
+        width: Number of proposals that may be open at once.
+        say: Gets a line for the first settings that the trial refuses.
+
+    Raises:
+        UsageError: A range does not suit its parameter, or there is nothing to choose.
+    """
+
+    def __init__(
+        self,
+        experiment: NeuralExperiment,
+        space: Mapping[str, Any],
+        sampler: Spec,
+        width: int,
+        say: Callable[[str], None],
+    ) -> None:
+        self._experiment = experiment.replace(against=(), about=())
+        self._say = say
+        self._ranges = {target: self._range(target, values) for target, values in space.items()}
+        for target, values in self._ranges.items():
+            self._experiment = self._experiment.sweep(target, [values.grid[0]])  # which makes equal trials one
+        if len(self._experiment.trials) > 1:
+            self._ranges[_TRIAL] = Range(values=tuple(self._experiment.trials))
+        if not self._ranges:
+            raise BadParameter(
+                "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=LOW..HIGH"
+            )
+        self._proposer = PointProposer(sampler, self._ranges, experiment.seed, width)
+        self._tried: dict[Hashable, float | None] = {}  # costs by settings; None until one is known
+        self._keys: set[str] = set()
+        self._worst = -math.inf
+        self._refusal: UsageError | None = None
+
+    def _range(self, target: str, values: Any) -> Range:
+        """A range whose values have the parameter's type. ``0..1`` is real where the parameter is."""
+        found = ranges_of({target: values})[target]
+        for value in found.values or (found.low, found.high):
+            specs = self._experiment.sweep(target, [int(value) if found.whole else value]).trials
+            given = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
+        if not found.values and all(type(value) is int for value in given):
+            return Range(found.low, found.high, whole=True)
+        is_real = found.whole and any(isinstance(value, float) for value in given)
+        return Range(found.low, found.high) if is_real else found
+
+    def propose(self) -> Candidate | None:
+        """A trial that was not proposed before; None if there is none.
+
+        Raises:
+            UsageError: The trial refuses all settings.
+        """
+        for _ in range(HOPELESS):
+            if (proposal := self._untried()) is None:
+                break
+            self._tried[key_of(self._ranges, proposal.settings)] = None
+            if (candidate := self._candidate(proposal)) is not None:
+                return candidate
+        if not self._keys and self._refusal is not None:
+            raise self._refusal
+        return None
+
+    def learn(self, proposal: Proposal, cost: float) -> None:
+        """Tell the optimiser a cost; less is better. One that is not finite counts as the worst so far."""
+        self._tried[key_of(self._ranges, proposal.settings)] = cost
+        self._worst = max(self._worst, cost if math.isfinite(cost) else -math.inf)
+        proposal.learn(next(value for value in (cost, self._worst, LOST) if math.isfinite(value)))
+
+    def _untried(self) -> Proposal | None:
+        if len(self._tried) >= size_of(self._ranges):
+            return None
+        for _ in range(PATIENCE):
+            proposal = self._proposer.ask()
+            if (key := key_of(self._ranges, proposal.settings)) not in self._tried:
+                return proposal
+            if (cost := self._tried[key]) is not None:
+                self.learn(proposal, cost)
+        return self._proposer.restart(self._tried, len(self._tried))
+
+    def _candidate(self, proposal: Proposal) -> Candidate | None:
+        """The trial with these settings; None if it refuses them, or other settings gave it already."""
+        values = dict(proposal.settings)
+        spec = values.pop(_TRIAL, self._experiment.trials[0])
+        for target, value in values.items():
+            (spec,) = versions(spec, rows_of(target, [value]))
+        try:
+            cells = self._experiment.replace(trials=[spec]).plan()[0]
+        except UsageError as error:
+            if self._refusal is None:
+                self._say(f"settings that the trial refuses are skipped, such as these: {one_line(str(error))}")
+            self._refusal = self._refusal or error
+            self.learn(proposal, math.inf)
+            return None
+        (cell,) = (cell for cell in cells if isinstance(cell, TrialCell))
+        if cell.key in self._keys:
+            return None
+        self._keys.add(cell.key)
+        return Candidate(cell, cell.trainings, proposal)

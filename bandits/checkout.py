@@ -1,0 +1,29 @@
+"""In a checkout, the folders agents/, environments/ and experiments/ lie beside the package, and import as part of it.
+
+A wheel has them inside the package, and needs nothing of this.
+"""
+
+from __future__ import annotations
+
+import sys
+from importlib.machinery import ModuleSpec, PathFinder
+from pathlib import Path
+from typing import Any
+
+FOLDERS = ("agents", "environments", "experiments")
+PACKAGE = Path(__file__).resolve().parent
+CHECKOUT = PACKAGE.parent if (PACKAGE.parent / "pyproject.toml").is_file() else None
+
+
+class _Finder:
+    """Finds these three folders, and no other file of the checkout."""
+
+    def find_spec(self, name: str, path: Any = None, target: Any = None) -> ModuleSpec | None:
+        package, _, folder = name.partition(".")
+        return PathFinder.find_spec(name, [str(CHECKOUT)]) if package == "bandits" and folder in FOLDERS else None
+
+
+def install() -> None:
+    """Let Python find the folders, after it has looked inside the package."""
+    if CHECKOUT is not None:
+        sys.meta_path.append(_Finder())

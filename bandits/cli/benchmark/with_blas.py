@@ -1,0 +1,64 @@
+"""The floor of workloads with many features: one replication in NumPy, with BLAS and rank-one updates.
+
+These are the loops that a user would write, environment included. Their bits depend on the machine, and nothing checks
+the rounding errors that pile up.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from ...numerics.arrays import FloatArray
+
+
+def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> float:
+    """Regret of LinUCB with alpha = 1; with ``disjoint``, all arms have the same features and a model each."""
+    from scipy.linalg.blas import dger
+
+    rng = np.random.default_rng(0)
+    n_models = n_arms if disjoint else 1
+    inverse = np.tile(np.eye(d), (n_models, 1, 1))
+    theta = np.zeros((n_models, d))
+    true = _sphere(rng, n_models, d)
+    regret = 0.0
+    for _ in range(horizon):
+        x = _sphere(rng, 1 if disjoint else n_arms, d)
+        u = (inverse.reshape(-1, d) @ x[0]).reshape(n_arms, d) if disjoint else x @ inverse[0]
+        square = (u * x).sum(axis=1)
+        prediction = (theta @ x.T).ravel()
+        means = (true @ x.T).ravel()
+        arm = (prediction + np.sqrt(square)).argmax()
+        m = arm % n_models
+        gain = 1.0 / (1.0 + square[arm])
+        theta[m] += gain * (means[arm] + rng.standard_normal() - prediction[arm]) * u[arm]
+        dger(-gain, u[arm], u[arm], a=inverse[m].T, overwrite_a=True)
+        regret += means.max() - means[arm]
+    return regret
+
+
+def lin_ts(d: int, n_arms: int, horizon: int) -> float:
+    """Regret of linear Thompson sampling, with a rank-one update of a square root of the covariance."""
+    from scipy.linalg.blas import dger
+
+    rng = np.random.default_rng(0)
+    root = np.eye(d)
+    theta = np.zeros(d)
+    true = _sphere(rng, 1, d)[0]
+    regret = 0.0
+    for _ in range(horizon):
+        x = _sphere(rng, n_arms, d)
+        arm = (x @ (theta + root @ rng.standard_normal(d))).argmax()
+        means = x @ true
+        v = x[arm] @ root
+        u = root @ v
+        variance = 1.0 + v @ v
+        theta += (means[arm] + rng.standard_normal() - x[arm] @ theta) / variance * u
+        dger(-1.0 / (variance + variance**0.5), v, u, a=root.T, overwrite_a=True)
+        regret += means.max() - means[arm]
+    return regret
+
+
+def _sphere(rng: np.random.Generator, n: int, d: int) -> FloatArray:
+    x = rng.standard_normal((n, d))
+    x /= np.sqrt((x * x).sum(axis=1, keepdims=True))
+    return x

@@ -1,0 +1,78 @@
+"""Grouped help: commands by purpose, and the options of the commands that have many."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from typer.core import TyperGroup
+
+from ..errors import did_you_mean, nearest
+from .old_spellings import Command
+
+COMMAND_GROUPS = {
+    "Simulate": "run resume merge verify watch",
+    "Analyse": "show compare plot report export bound",
+    "Applications": "abtest clicks choose tune failures predict",
+    "Installation": "list doctor bench",
+}
+OPTION_GROUPS = {  # in the order of the help
+    "Search": "--budget --metric --goal --by --items",
+    "Experiment": "--environment --agents --horizon --replications --seed --set --sweep --shuffle-arms --smoke "
+    "--plugin",
+    "Output": "--out --report --json --quiet --verbose",
+    "Log": "--checkpoints --every --pulls --trace --per-learner --log",
+    "Delayed feedback": "--delay --batch-every --missing --window",
+    "Sequential testing": "--until-separated --max-replications --alpha --margin",
+    "Execution": "--backend --workers --ray-address --part --batch --task-timeout --dry-run",
+    "Neural trials": "--full --model --images --text --keep --device --gpus-per-job",
+}
+_GROUPED = ("run", "resume", "tune")
+
+
+def _write(formatter: Any, title: str, rows: list[Any]) -> None:
+    if rows:
+        with formatter.section(title):
+            formatter.write_dl(rows)
+
+
+class GroupedProgram(TyperGroup):
+    """The program, whose help lists the commands by `COMMAND_GROUPS`."""
+
+    def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find the command. For an unknown one, typer would suggest whatever shares some letters with it."""
+        if args[0] not in self.commands and not args[0].startswith("-"):
+            ctx.fail(f"No such command '{args[0]}'.{did_you_mean(args[0], self.commands)}")
+        return super().resolve_command(ctx, args)
+
+    def format_commands(self, ctx: Any, formatter: Any) -> None:
+        """Write a section for each group, with the whole first sentence of each command."""
+        width = max(map(len, self.commands))
+        for title, names in COMMAND_GROUPS.items():
+            found = [name for name in names.split() if name in self.commands]
+            _write(formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in found])
+
+
+class GroupedCommand(Command):
+    """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
+
+    def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
+        """Read the options. For an unknown one, suggest the `nearest`, and not whatever shares some letters with it."""
+        try:
+            return super().parse_args(ctx, args)
+        except Exception as error:  # its class has no public name
+            if hasattr(error, "possibilities"):
+                flags = [flag for one in self.get_params(ctx) for flag in one.opts if flag.startswith("--")]
+                meant = nearest(getattr(error, "option_name", ""), flags)
+                error.possibilities = [] if meant is None else [meant]
+            raise
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        """Write the arguments, a section for each group, and the options of no group."""
+        if self.name not in _GROUPED:
+            super().format_options(ctx, formatter)
+            return
+        rows = {one.opts[0]: row for one in self.get_params(ctx) if (row := one.get_help_record(ctx))}
+        _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
+        for title, flags in OPTION_GROUPS.items():
+            _write(formatter, title, [rows.pop(flag) for flag in flags.split() if flag in rows])
+        _write(formatter, "Other", list(rows.values()))

@@ -1,0 +1,87 @@
+"""``bandits tune`` on a neural experiment, and ``bandits resume`` on such a search."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from ..analysis.results.trial_log import open_log
+from ..analysis.results.trials.search import ranking
+from ..applications.tuning.process import as_typed
+from ..applications.tuning.trial_search import proposes_trials
+from ..applications.tuning.trial_space import from_stored
+from ..applications.tuning.trials import Tuned, tune
+from ..errors import BadParameter
+from ..io.store.run_folder import RunFolder
+from ..neural.experiment import NeuralExperiment
+from ..scheduler.settings import Settings
+from ..simulation.specs import Spec, agent
+from ..text.terminal import remark
+from .experiments import find_experiment, with_changes
+from .options import Changes, Display, Execution, TrialChanges
+from .run_end import conclude
+from .search_space import search_space
+
+
+def tune_experiment(
+    target: str,
+    metric: str,
+    budget: int,
+    player: Spec | None,
+    changes: TrialChanges,
+    execution: Execution,
+    display: Display,
+    out: str | None,
+    batch: int | None,
+) -> None:
+    """Search among the trials of an experiment, or over ranges of their parameters, and print the result."""
+    settings = execution.settings()
+    found = find_experiment(target)
+    space = search_space(changes.sweep)[0]
+    if not isinstance(found, NeuralExperiment):
+        raise BadParameter(f"'{found.name}' is not a neural experiment. Compare its agents with run --until-separated")
+    intervals = [name for name, values in space.items() if isinstance(values, tuple)]
+    player = player or agent("tpe" if intervals else "sequential_halving")
+    if proposes_trials(player):
+        found = found.replace(replications=1)
+        changes = replace(changes, sweep=[])
+    elif intervals:
+        raise BadParameter(
+            f"{player.label} chooses among finitely many trials, but {intervals[0]} is an interval: list its values, "
+            "or use --by asha or --by tpe"
+        )
+    else:
+        space = {}
+    declared, remarks = with_changes(found, Changes(**vars(changes)), settings)
+    for line in remarks:
+        remark(line)
+    progress = partial(display.progress, declared)
+    _conclude(tune(declared, metric, budget, player, out, settings, progress, batch, space=space), display)
+
+
+def resume_search(out: str, asked: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
+    """Go on with the search that the entry ``tuned`` of a run describes."""
+    declared = NeuralExperiment.from_json(asked["declared"])
+    player = Spec.from_json("agent", asked["player"])
+    progress = partial(display.progress, declared)
+    space = from_stored(asked["space"])
+    tuned = tune(declared, asked["metric"], asked["budget"], player, out, settings, progress, batch, space=space)
+    _conclude(tuned, display)
+
+
+def _conclude(tuned: Tuned, display: Display) -> None:
+    log = open_log([RunFolder.open(tuned.run.place)])
+    more: dict[str, Any] = {}
+    if display.as_json:
+        trials = ranking(log)
+        more = {
+            "best": None if tuned.best is None else tuned.best.label,
+            "settings": None if tuned.best is None else trials[0].settings,
+            "spent": {facts.trial: n for facts, n in zip(log.trials, tuned.spent, strict=True)},
+            "steps": log.search.get("steps"),
+            "trials": [trial.as_row() for trial in trials],
+        }
+    remedy = None if "space" in log.search else f"the same command, with {as_typed(['--out', tuned.run.place])}"
+    conclude(tuned.run, display, remedy, more)

@@ -1,0 +1,53 @@
+"""``--verbose``: print the records of the logger ``bandits`` on stderr while a command runs."""
+
+from __future__ import annotations
+
+import logging
+import sys
+from collections.abc import Callable
+from inspect import Parameter, signature
+from typing import Annotated, Any
+
+from typer import Context, Option
+
+from ..numerics.compile_notice import notice
+from ..text.terminal import remark
+
+
+class _Stderr(logging.Handler):
+    def emit(self, record: logging.LogRecord) -> None:
+        remark(self.format(record))
+
+
+def _listen(context: Context, verbose: bool) -> bool:
+    logger = logging.getLogger("bandits")
+    if verbose and not any(isinstance(handler, _Stderr) for handler in logger.handlers):
+        handler = _Stderr()
+        level = logger.level
+        handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s", "%H:%M:%S"))
+        logger.addHandler(handler)
+        logger.setLevel(logging.DEBUG)
+        context.find_root().call_on_close(lambda: logger.removeHandler(handler))
+        context.find_root().call_on_close(lambda: logger.setLevel(level))
+    return verbose
+
+
+Verbose = Annotated[  # eager, so that it covers the plug-ins that another option loads
+    bool, Option("--verbose", callback=_listen, is_eager=True, help="Log the engine's steps on stderr.")
+]
+
+
+def with_verbose(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the option to a command that `for_typer` has made."""
+
+    def call(verbose: bool, **values: Any) -> None:
+        with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):  # programs may read a pipe
+            command(**values)
+
+    own = signature(command)
+    option = Parameter("verbose", Parameter.KEYWORD_ONLY, default=False, annotation=Verbose)
+    call.__doc__ = command.__doc__
+    call.__annotations__ = command.__annotations__ | {"verbose": Verbose}
+    both = own.replace(parameters=[*own.parameters.values(), option])
+    call.__signature__ = both  # type: ignore[attr-defined]  # what `signature` returns
+    return call

@@ -1,0 +1,142 @@
+"""Parsing of dates and times in text. A column may have several readings: 5/1/2026 is in May or in January.
+
+The time of day is cut from all cells at once. Few different dates remain, and these are parsed one by one.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from contextlib import suppress
+from datetime import date
+from typing import Any
+
+import numpy as np
+
+ORDERS = ("dmy", "mdy", "ymd")
+# English, German, French, Spanish, Italian, Portuguese and Dutch, without accents. Three letters may stand for a name.
+MONTH_NAMES = (
+    "january januar janvier enero gennaio janeiro januari",
+    "february februar fevrier febrero febbraio fevereiro februari",
+    "march marz mrz mars marzo marco maart mrt",
+    "april avril abril aprile",
+    "may mai mayo maggio maio mei",
+    "june juni juin junio giugno junho",
+    "july juli juillet julio luglio julho",
+    "august aout agosto augustus",
+    "september septembre septiembre settembre setembro",
+    "october oktober octobre octubre ottobre outubro",
+    "november novembre noviembre novembro",
+    "december dezember decembre diciembre dicembre dezembro",
+)
+COMPACT = r"^(\d{8})[T _]?(\d\d)(\d\d)(\d\d)?(Z|[+-]\d{2,4})?$"  # 20260501T1430
+CLOCK = (
+    r"(?is)^(?P<before>.*?)(?:(?:^|(?-i:T)|[\s,_:]+)(?P<hour>\d{1,2}):(?P<minute>\d\d)(?::(?P<second>\d\d(?:[.,]\d+)?))?"
+    r"(?:\s*(?P<half>[ap])\.?m\b\.?)?(?P<after>.*))?$"
+)
+# After a time: Z, +02:00, CEST, GMT+0200 (Central European Time), [Europe/Berlin]
+ZONE = re.compile(r"\(.*\)|\[.*\]|[A-Za-z_]+(/[\w+-]+)+|[+-]\d\d?(:?\d\d)?|Z|[A-Z]{2,5}|Uhr")
+WEEKDAY = re.compile(r"^(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*\.?,?|[a-z-]+\.?,) (?=\w+\W+\w+\W+\w)")
+FILLER = re.compile(r"(?<=\d)(st|nd|rd|th|er)\b|\b(of|de|at|um)\b|[年月日년월일]")
+WEEK = re.compile(r"(\d{4})-?w(\d\d)(?:-?([1-7]))?")
+NUMERIC = re.compile(r"(\d{1,4})(\. ?|[-/])(\d{1,2})\2(\d{1,4})\.?")
+
+
+def looks_like_date(cell: str) -> bool:
+    """Whether a cell has the form of a date that a version such as 1.2.10 has not."""
+    return bool(re.search(r"\d{4}|[-/:]|[^\W\d]{3}", cell))
+
+
+def readings_of(cells: Any) -> list[Any]:
+    """The readings of different texts that leave the fewest unread: arrays of times, NaT where a text is none.
+
+    Time zones are cut off: a time is what the local clock showed.
+    """
+    import pandas as pd
+    import pyarrow as pa
+    import pyarrow.compute as pc
+
+    texts = pc.replace_substring_regex(pa.array(cells, pa.large_string()), COMPACT, r"\1 \2:\3:\4")
+    parts = pc.extract_regex(pc.utf8_rtrim(texts, ":"), CLOCK)
+    (before, starts), (after, ends) = (pd.factorize(parts.field(name).to_pandas()) for name in ("before", "after"))
+    codes, pairs = pd.factorize(before * len(ends) + after)
+    starts = list(starts)
+    ends = [ZONE.sub("", end) for end in ends]
+    dates = [_dates(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
+    days = {order: np.array([one.get(order) for one in dates], "datetime64[D]") for order in ORDERS}
+    unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
+    orders = [order for order in ORDERS if unread[order] == min(unread.values())]
+    if "dmy" in orders and all("." in start for start in starts if re.search(r"\d", start)):
+        orders = [order for order in orders if order != "mdy"]  # those who write points put the day first
+    if "ymd" in orders and len(orders) > 1:  # 26/05/01: the year is first only if that end changes less
+        years = {order: len(np.unique(days[order].astype("datetime64[Y]"))) for order in orders}
+        orders = ["ymd"] if years.pop("ymd") < min(years.values()) else list(years)
+    different = {days[order].tobytes(): days[order] for order in orders}
+    time = _time_of_day(parts)
+    return [reading[codes] + time for reading in different.values()]
+
+
+def _time_of_day(parts: Any) -> Any:
+    """Microseconds since midnight; NaT for a time that no clock shows."""
+    import pyarrow.compute as pc
+
+    hour, minute, second = (
+        pc.utf8_lpad(pc.replace_substring(parts.field(name), ",", "."), 1, "0").cast("float64").to_numpy()
+        for name in ("hour", "minute", "second")
+    )
+    am, pm = (pc.equal(pc.utf8_lower(parts.field("half")), half).to_numpy(zero_copy_only=False) for half in "ap")
+    seconds = 3600 * np.where(am | pm, hour % 12 + 12 * pm, hour) + 60 * minute + second
+    shown = (seconds <= 86_400) & (minute < 60) & (second < 61) & ~(am & (hour > 12))
+    return np.where(shown, np.round(1e6 * seconds), np.nan).astype("timedelta64[us]")
+
+
+def _dates(text: str) -> dict[str, date]:
+    """The date that a text is in each of the `ORDERS` in which it is one."""
+    plain = "".join(c for c in unicodedata.normalize("NFKD", text) if not unicodedata.combining(c))
+    plain = WEEKDAY.sub("", " ".join(unicodedata.normalize("NFC", plain).lower().split()))
+    if not plain:  # a time of day alone
+        return dict.fromkeys(ORDERS, date(1970, 1, 1))
+    dates = {}
+    for order in ORDERS:
+        with suppress(ValueError):
+            dates[order] = _date(plain, order)
+    return dates
+
+
+def _date(text: str, order: str) -> date:
+    """Parse a date; ``order`` counts where the text does not show it. ValueError if it is none."""
+    if week := WEEK.fullmatch(text):
+        return date.fromisocalendar(int(week[1]), int(week[2]), int(week[3] or 1))
+    if compact := re.fullmatch(r"(19[789]\d|20\d\d)(?:(\d\d)(\d\d)|[-/](\d\d))", text):  # 20260501, 2026-05
+        return date(int(compact[1]), int(compact[2] or compact[4]), int(compact[3] or 1))
+    if numeric := NUMERIC.fullmatch(text):
+        words = [numeric[1], numeric[3], numeric[4]]
+    else:
+        words = re.findall(r"\d+|[^\W\d]+", FILLER.sub(" ", text))
+        named = [k for k, word in enumerate(words) if not word.isdecimal()]
+        if named == [0]:
+            order = "mdy"
+        elif named == [1]:
+            order = "ymd" if len(words[0]) == 4 else "dmy"
+        elif named or not re.search("[年년]", text):
+            raise ValueError(text)
+        if len(words) == 2 and 4 in map(len, words):  # May 2026
+            words.insert(order.index("d") if named else 2, "1")
+    if len(words) != 3:
+        raise ValueError(text)
+    part = dict(zip("ymd" if len(words[0]) == 4 and words[0].isdecimal() else order, words, strict=True))
+    year = int(part["y"])
+    if len(part["y"]) == 2:
+        year += 2000 if year < 69 else 1900  # as POSIX has it
+    if not 1678 <= year <= 2261 or len(part["d"]) > 2:
+        raise ValueError(text)
+    return date(year, _month(part["m"]), int(part["d"]))
+
+
+def _month(word: str) -> int:
+    if word.isdecimal():
+        return int(word)
+    months = [k for k, names in enumerate(MONTH_NAMES, 1) if len(word) >= 3 and f" {word}" in f" {names}"]
+    if len(months) != 1:
+        raise ValueError(word)
+    return months[0]

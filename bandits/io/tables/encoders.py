@@ -1,0 +1,129 @@
+"""Text encoders: a sentence-transformers model or a function turns texts into embeddings.
+
+An encoder is known by a name: that of a model on the Hugging Face hub, a folder, or one that `name_of` gives to a
+function. A name is never imported, and no code of a model's folder is run.
+
+In single precision, the last bits of an embedding depend on the processor and on the other texts of its batch. So a
+model runs in double precision, and its output, of length 1, is rounded to multiples of 2^-16. That removes such
+differences, unless a number lies within about 1e-16 of a rounding boundary.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from ...errors import BadParameter, in_one_line
+from ...text.installing import import_of_extra
+
+Encode = Callable[[Sequence[str]], NDArray[Any]]
+
+# Their embeddings identify an encoder, with its weights, tokeniser and pooling. Saved policies hold them: never change.
+PROBES = (
+    "What is the best way to get from the old town to the station, and how much does it cost?",
+    "I can't log in to my account: error 404 since 3 May 2021. Please help! Grüße, 你好",
+)
+_GRID = 2.0**16
+_FUNCTION = "function "
+_functions: dict[str, Encode] = {}
+
+
+def name_of(encoder: Any, mark: str | None = None) -> str:
+    """The name of an encoder. A function is known by it from now on, in this process; ``mark`` tells it from others."""
+    if isinstance(encoder, str | Path):
+        return str(encoder)
+    name = f"{_FUNCTION}{getattr(encoder, '__name__', type(encoder).__name__)} {mark or f'{id(encoder):x}'}"
+    _functions[name] = load(encoder)
+    return name
+
+
+def load(encoder: Any) -> Encode:
+    """The function from n texts to their embeddings (n, m), for a name, a folder or a function."""
+    if not isinstance(encoder, str | Path):
+        function = getattr(encoder, "encode", encoder)
+        if not callable(function):
+            raise BadParameter(f"encoder must be a model's name, a folder or a function of texts, got {encoder!r:.80}")
+        return partial(_checked, function)
+    name = str(encoder)
+    if name.startswith(_FUNCTION) and name not in _functions:
+        raise BadParameter(
+            f"the encoder is the {name}, which files do not keep: pass it again, as in Policy.load(path, encoder=...)"
+        )
+    return _functions.get(name) or _model(name, files_of(name))
+
+
+def same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
+    """Whether two embeddings of the `PROBES` agree, within what rounding in single precision explains."""
+    a, b = np.ravel(probe), np.ravel(other)
+    return a.shape == b.shape and bool(np.linalg.norm(a - b) <= 1e-3 * np.linalg.norm(a))
+
+
+def files_of(name: str) -> str | None:
+    """A text that changes with the files of a model, found without torch or the network; None if they are not here."""
+    if name.startswith(_FUNCTION):
+        return None
+    if (folder := Path(name).expanduser()).is_dir():
+        files = sorted(path for path in folder.resolve().rglob("*") if path.is_file())
+        return str([(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in files])
+    with suppress(ImportError, ValueError):
+        from huggingface_hub import try_to_load_from_cache
+
+        found = try_to_load_from_cache(name if "/" in name else f"sentence-transformers/{name}", "config.json")
+        return found if isinstance(found, str) else None  # the path has the revision
+    return None
+
+
+@lru_cache(maxsize=2)
+def _model(name: str, files: str | None) -> Encode:
+    """Load a model. The hub is asked only for one that has not been downloaded, so an update there changes nothing."""
+    folder = Path(name).expanduser()
+    if files is None and (folder.is_absolute() or name.startswith(".")):
+        raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
+    library = import_of_extra("sentence_transformers", "text")
+    logging = import_of_extra("transformers", "text").logging
+    build = partial(
+        library.SentenceTransformer, str(folder) if folder.is_dir() else name, device="cpu", trust_remote_code=False
+    )
+    had_bars = logging.is_progress_bar_enabled()
+    logging.disable_progress_bar()
+    try:
+        try:
+            model = build(local_files_only=files is not None)
+        except OSError:
+            if files is None or folder.is_dir():
+                raise
+            model = build()  # its download was interrupted
+    except Exception as error:
+        raise BadParameter(
+            f"cannot load encoder '{name}' ({in_one_line(error):.200}): give the name or the folder of a "
+            "sentence-transformers model, such as sentence-transformers/all-MiniLM-L6-v2"
+        ) from error
+    finally:
+        if had_bars:
+            logging.enable_progress_bar()
+    return partial(_rounded, model.double())
+
+
+def _rounded(model: Any, texts: Sequence[str]) -> NDArray[np.float32]:
+    shown = len(texts) > 500 and sys.stderr.isatty()
+    vectors = model.encode(list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=shown)
+    return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
+
+
+def _checked(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:
+    """What a user's function makes of the texts, as finite numbers (n, m)."""
+    result = function(list(texts))
+    got = f"{result!r:.60}"
+    with suppress(TypeError, ValueError):
+        vectors = np.asarray(result.toarray() if hasattr(result, "toarray") else result, dtype=np.float64)
+        if vectors.ndim == 2 and len(vectors) == len(texts) and np.isfinite(vectors).all():
+            return vectors
+        got = f"the shape {vectors.shape}" if np.isfinite(vectors).all() else "NaN or infinity"
+    raise BadParameter(f"encoder must turn a list of {len(texts)} texts into as many rows of finite numbers, got {got}")

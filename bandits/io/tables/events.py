@@ -1,0 +1,183 @@
+"""Events of a bandit log as a table: names for arms and features, one set of arms, and one sampling rate."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...numerics.streams import Streams
+from ...text.wording import count
+
+
+class Feature(NamedTuple):
+    """A feature. ``is_word`` if its value is a category, as in ``city=paris``, or it has none: then that is True."""
+
+    namespace: str
+    name: str
+    value: Any
+    is_word: bool
+
+
+class Arm(NamedTuple):
+    """An arm that could be shown: its features, a tag, or both."""
+
+    features: tuple[Feature, ...] = ()
+    tag: str = ""
+
+
+class Event(NamedTuple):
+    """A round of a log.
+
+    Attributes:
+        context: Features of the round.
+        shown: Index of the arm that was shown among ``arms``, or its name where these are not listed.
+        outcome: Its cost or reward.
+        propensity: Its probability.
+        arms: The arms that could be shown.
+        pdrop: Probability with which such an event was dropped from the log.
+    """
+
+    context: Sequence[Feature]
+    shown: int | str
+    outcome: float
+    propensity: float
+    arms: tuple[Arm, ...] = ()
+    pdrop: float = 0.0
+
+
+def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> tuple[Any, list[str]]:
+    """A row for each event that offered the most common set of arms, and remarks on all that was left out.
+
+    Args:
+        read: Gives the events, and in place of each that cannot be used, the reason. It is called twice.
+        costs: Whether outcomes are costs.
+    """
+    import pandas as pd
+
+    skipped = Counter[str]()
+    offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
+    names_of = lru_cache(maxsize=1024)(_names)
+    for event in read():
+        if isinstance(event, str):
+            skipped[event] += 1
+            continue
+        for offer, names in zip(offers, names_of(event.arms), strict=True):
+            if names is not None:
+                offer[tuple(sorted(names))] += 1
+        skipped[""] += 1
+    n_events = skipped.pop("", 0)
+    if not n_events:
+        raise ValueError("the log has no event with both an action and an outcome")
+    k = max(range(len(offers)), key=lambda k: max(offers[k].values(), default=0))
+    if not offers[k]:
+        raise ValueError("the arms of an event cannot be told apart: give each a tag, or a feature 'id'")
+    usual, n = offers[k].most_common(1)[0]
+    remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
+    remarks += [f"told arms apart by {list(NAMINGS)[k]}, and left out their other features"] if k else []
+    if n < n_events:
+        arms = f"the same {len(usual)} arms" if usual else "all arms"
+        remarks.append(f"took the {n:,} of {n_events:,} visitors who could see {arms}: others had another choice")
+    rows: list[tuple[str, float, float, float]] = []
+    features = _Columns(n)
+    for event in read():
+        if isinstance(event, str) or (names := names_of(event.arms)[k]) is None or tuple(sorted(names)) != usual:
+            continue
+        features.add(len(rows), event.context)
+        shown = event.shown if isinstance(event.shown, str) else names[event.shown]
+        rows.append((shown, event.outcome, event.propensity, event.pdrop))
+    frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
+    pdrop = frame.pop("pdrop").to_numpy()
+    if costs and set(frame["reward"]) <= {0.0, 1.0}:
+        remarks.append("a cost of 0 counts as a click, and one of 1 as none")
+        frame["reward"] = 1 - frame["reward"]
+    elif costs:
+        frame["reward"] = 0.0 - frame["reward"]
+    context = {f"{name}_of_visitor" if name in frame else name: column for name, column in features.named().items()}
+    frame = pd.DataFrame({**frame, **context})
+    if pdrop.min() < pdrop.max():
+        frame = frame[_thinned(pdrop, frame["action"].factorize()[0])].reset_index(drop=True)
+        remarks.append(
+            f"kept a sample of {len(frame):,} of {n:,} events, as if all had the largest pdrop, {pdrop.max():g}"
+        )
+    return frame, remarks
+
+
+def _thinned(pdrop: Any, arm: Any) -> Any:
+    """Which events to keep so that each was as likely to remain as those with the largest ``pdrop``.
+
+    An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This
+    is a systematic sample, in a seeded random order within each arm and pdrop.
+    """
+    chance = (1 - pdrop.max()) / (1 - pdrop)
+    place, start = Streams(seed=0xD809, size=len(pdrop)).instance.uniforms(0, 2)
+    order = np.lexsort((place, arm, -pdrop))
+    kept = np.empty(len(pdrop), bool)
+    kept[order] = np.diff(np.floor(start[0] + np.cumsum(chance[order])), prepend=0) > 0
+    return kept
+
+
+class _Columns:
+    """The features of n events. A number that an event lacks is 0, and one that it repeats adds up."""
+
+    def __init__(self, n: int) -> None:
+        self.n = n
+        self.entries: dict[tuple[str, str], tuple[list[int], list[Any]]] = defaultdict(lambda: ([], []))
+        self.words: set[tuple[str, str]] = set()
+
+    def add(self, row: int, features: Iterable[Feature]) -> None:
+        for namespace, name, value, is_word in features:
+            rows, values = self.entries[namespace, name]
+            if is_word and value is not True and rows and rows[-1] == row:
+                self.words.add((namespace, name))
+            rows.append(row)
+            values.append(value)
+
+    def named(self) -> dict[str, Any]:
+        """Columns by name, with the namespace in front where several have the name."""
+        columns: dict[str, Any] = {}
+        uses = Counter(name for _, name in self.entries)
+        for (namespace, name), (rows, values) in self.entries.items():
+            full = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
+            if (namespace, name) in self.words:  # several categories in one event: a column for each
+                for row, value in zip(rows, values, strict=True):
+                    columns.setdefault(f"{full}={value}", np.zeros(self.n))[row] += 1
+            elif any(isinstance(value, str) for value in values):
+                texts = dict(zip(rows, values, strict=True))
+                columns[full] = [str(texts.get(row, "")) for row in range(self.n)]
+            else:
+                columns[full] = np.bincount(rows, np.array(values, np.float64), self.n)
+        return columns
+
+
+def _name(features: Sequence[Feature]) -> str:
+    """What an arm is called: its id, its only feature, or all of them."""
+    for key in ("_tag", "id"):
+        if values := [feature.value for feature in features if feature.name == key]:
+            return " ".join(dict.fromkeys(map(str, values)))
+    telling = [feature for feature in features if feature.name != "constant"]
+    bare = [f.value is True or (f.value == 1 and not f.is_word) for f in telling]
+    if bare == [False]:
+        return str(telling[0].value)
+    return " ".join(f.name if alone else f"{f.name}={f.value}" for f, alone in zip(telling, bare, strict=True))
+
+
+# Ways to name an arm, from it and the features that it does not share with all others of its event. Of those that find
+# the same arms in most events, the first is taken.
+NAMINGS: dict[str, Callable[[Arm, Sequence[Feature]], str]] = {
+    "all their features": lambda arm, own: _name(arm.features) or arm.tag,
+    "their tags": lambda arm, own: arm.tag,
+    "the features in which they differ": lambda arm, own: _name(own),
+    "their categorical features": lambda arm, own: _name([feature for feature in own if feature.is_word]),
+}
+
+
+def _names(arms: tuple[Arm, ...]) -> list[list[str] | None]:
+    """The names of an event's arms by each of the `NAMINGS`; None where these do not tell them apart."""
+    common = set(arms[0].features).intersection(*(arm.features for arm in arms)) if arms else set()
+    own = [[f for f in arm.features if f not in common] for arm in arms]
+    named = [list(map(naming, arms, own)) for naming in NAMINGS.values()]
+    return [names if len(set(names) - {""}) == len(arms) else None for names in named]

@@ -1,0 +1,50 @@
+"""Tables in JSON: records, alone or in a list or a line each, or columns."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+
+def frame_of_json(content: bytes) -> tuple[Any, list[str]]:
+    """The table, and a remark if the file holds others."""
+    import pandas as pd
+    from pyarrow import ArrowInvalid
+
+    try:
+        data = json.loads(content)
+    except json.JSONDecodeError as error:
+        if error.msg != "Extra data":
+            raise
+        try:
+            return _lines(content), []
+        except ArrowInvalid:  # with words among numbers
+            data = [json.loads(line) for line in content.splitlines() if line.strip()]
+    remarks = []
+    if isinstance(data, dict):  # the table may stand beside facts about it
+        tables = [name for name, part in data.items() if isinstance(part, list) and part and isinstance(part[0], dict)]
+        if len(tables) > 1:
+            remarks.append(f"read the list '{tables[0]}', and left out {', '.join(map(repr, tables[1:]))}")
+        data = data[tables[0]] if tables else data
+    if isinstance(data, list) and not all(isinstance(record, dict) for record in data):
+        raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
+    return pd.json_normalize(data) if isinstance(data, list) else pd.DataFrame(data), remarks
+
+
+def _lines(content: bytes) -> Any:
+    """A record in each line. Times stay texts: Arrow would move them to UTC."""
+    import pyarrow as pa
+    from pyarrow.json import ParseOptions, read_json
+
+    def as_texts(fields: Any) -> list[tuple[str, Any]]:
+        return [(field.name, as_text(field.type)) for field in fields]
+
+    def as_text(kind: Any) -> Any:
+        if pa.types.is_struct(kind):
+            return pa.struct(as_texts(kind))
+        return pa.string() if pa.types.is_timestamp(kind) else kind
+
+    table = read_json(pa.BufferReader(content))
+    if (schema := pa.schema(as_texts(table.schema))) != table.schema:
+        table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
+    return table.flatten().to_pandas()

@@ -1,0 +1,30 @@
+"""Reading of all sheets of a workbook, such as one for each arm."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .files import clean_table, content_of, reading
+from .formats import raw_sheets, unpacked
+from .frames import is_frame
+from .logs import is_arrays
+from .table import Table
+from .workbooks import is_workbook, sheets_of
+
+
+def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
+    """Read the visible sheets that hold a table, by name and in their order; none if the file is no workbook.
+
+    Raises:
+        BadParameter: The file cannot be read.
+    """
+    if is_frame(path):
+        return {}
+    content = content_of(str(path))
+    with reading(str(path)):
+        content = unpacked(content)
+        if not is_workbook(content) or is_arrays(content):
+            return {}
+        sheets = raw_sheets(sheets_of(content)[0])
+        tables = {name: clean_table(f"{path}, sheet '{name}'", raw, decimal) for name, raw in sheets.items()}
+    return {name: table for name, table in tables.items() if len(table)}

@@ -1,0 +1,94 @@
+"""Detection of a text file's encoding, from all of its lines."""
+
+from __future__ import annotations
+
+import codecs
+import re
+
+MARKED = {
+    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # first: its mark begins like that of UTF-16
+    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
+}
+SAMPLE = 200_000  # bytes that chardet looks at
+PART = 1 << 20
+TELLING = re.compile(rb"(?<![^\r\n])[^\r\n\x80-\xff]*+[\x80-\xff][^\r\n]*")  # a line that is not ASCII
+WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
+
+
+def in_utf8(content: bytes) -> tuple[bytes, str | None]:
+    """The same text in UTF-8 without a mark at the beginning, and the encoding that it had if that was a guess.
+
+    Raises:
+        ValueError: It is no text, or not all of it.
+    """
+    text, guess = _recoded(content)
+    text = text.rstrip(b"\0\x1a")  # padding, and the end of a file in DOS
+    if (zero := text.find(b"\0")) >= 0:  # at which pandas would end the cell
+        raise ValueError(f"line {_line(text, zero)} has a zero byte, so the file is damaged: export it again")
+    return text, guess
+
+
+def _recoded(content: bytes) -> tuple[bytes, str | None]:
+    for encoding, marks in MARKED.items():
+        if content.startswith(marks):
+            return content.decode(encoding).encode(), None
+    content = content.removeprefix(codecs.BOM_UTF8)
+    if b"\0" in content[:1000].rstrip(b"\0"):  # UTF-16 without a mark, or no text
+        return _decoded(content, _guess(content))
+    if content.isascii() or _is_utf8(content):
+        return content, None
+    lines = dict.fromkeys(match[0] for match in TELLING.finditer(content))
+    modern = [line for line in lines if _is_utf8(line)]
+    old = [line for line in lines if not _is_utf8(line)]
+    if len(modern) < len(old):
+        encoding = _guess(content if len(content) <= SAMPLE and not modern else _spread(old))
+        words = set(WORD.findall(_spread(old).decode(encoding, errors="replace")))
+        if words.isdisjoint(WORD.findall(_spread(modern).decode())):  # else UTF-8 is no accident
+            return _decoded(content, encoding)
+    else:
+        encoding = _guess(_spread(old))
+    encoding = "Windows-1252" if codecs.lookup(encoding).name == "utf-8" else encoding
+    parts = (line if _is_utf8(line) else line.decode(encoding, "replace").encode() for line in content.splitlines(True))
+    return b"".join(
+        parts
+    ), f"UTF-8, and as {encoding} in line {_line(content, content.find(old[0]))} and others like it"
+
+
+def _is_utf8(content: bytes) -> bool:
+    decoder = codecs.getincrementaldecoder("utf-8")()
+    try:
+        for begin in range(0, len(content), PART):
+            decoder.decode(content[begin : begin + PART], final=begin + PART >= len(content))
+    except UnicodeDecodeError:
+        return False
+    return True
+
+
+def _spread(lines: list[bytes]) -> bytes:
+    """A sample of lines from the first to the last."""
+    return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE + 1]) + b"\n"
+
+
+def _guess(sample: bytes) -> str:
+    import chardet
+
+    usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
+    guess = chardet.detect(sample, encoding_era=usual)
+    if (encoding := guess["encoding"]) is None:
+        raise ValueError(
+            f"its format ({guess['mime_type']}) is not supported: give text, a spreadsheet, JSON, Parquet or Feather"
+        )
+    return encoding
+
+
+def _decoded(content: bytes, encoding: str) -> tuple[bytes, str]:
+    try:
+        return content.decode(encoding).encode(), encoding
+    except UnicodeDecodeError as error:
+        raise ValueError(
+            f"line {_line(content, error.start)} is not in {encoding}, as the others seem to be: save the file as UTF-8"
+        ) from error
+
+
+def _line(content: bytes, position: int) -> int:
+    return content.count(b"\n", 0, position) + 1

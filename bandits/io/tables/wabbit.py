@@ -1,0 +1,192 @@
+"""Vowpal Wabbit's logs of contextual bandits, in text and in JSON (dsjson). Tests compare with its own parser."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import Any
+
+from .events import Arm, Event, Feature
+from .labels import SPELT_BY_NUMBER
+
+SHOWN = re.compile(r"(?<!\S)\d+:[-+.\deE]+:(0?\.\d+|1(\.0*)?|\d(\.\d+)?[eE]-\d+)(?!\S)")  # arm:cost:probability
+LABEL = re.compile(r"\d+(:[^\s:]+){0,2}")
+HEAD = re.compile(rf"\s*((shared|{LABEL.pattern})\s+)*([^\s|]*|'\S*\s+)\|")  # labels, a tag, and the first bar
+UNLABELLED = "without a label"
+
+Line = tuple[int, str]  # with its number
+
+
+def is_wabbit(lines: Sequence[str]) -> bool:
+    """Whether a file that begins with these lines is in the text format."""
+    return bool(HEAD.match(lines[0])) and any(SHOWN.search(line.partition("|")[0]) for line in lines if "|" in line)
+
+
+def read_wabbit(lines: Sequence[str]) -> Iterator[Event | str]:
+    """Single lines ``arm:cost:probability | features``, or a line for each arm, with an empty one between events."""
+    several = _has_line_for_each_arm(lines)
+    for block in _blocks(lines):
+        yield from [_of_block(block)] if several else map(_of_line, block)
+
+
+def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
+    numbered = groupby(enumerate(lines, start=1), key=lambda line: bool(line[1].strip()))
+    return (list(block) for filled, block in numbered if filled)
+
+
+def _has_line_for_each_arm(lines: Sequence[str]) -> bool:
+    """Whether there are shared lines, or most blocks with a label have one among several lines."""
+    votes = 0
+    for block in _blocks(lines):
+        if any(_is_shared(text) for _, text in block):
+            return True
+        if labels := sum(bool(SHOWN.search(text.partition("|")[0])) for _, text in block):
+            votes += 1 if labels == 1 < len(block) else -1
+    return votes > 0
+
+
+def _is_shared(text: str) -> bool:
+    return text.partition("|")[0].split()[:1] == ["shared"]
+
+
+def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
+    """What stands before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
+    head = line[1].partition("|")[0]
+    words = head.split()
+    tag = ""
+    if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
+        tag = words.pop().removeprefix("'")
+    shown = []
+    for word in words:
+        try:
+            if not word.isdecimal():
+                arm, cost, probability = word.split(":")
+                shown.append((str(int(arm)), float(cost), float(probability)))
+        except ValueError:
+            raise ValueError(f"line {line[0]} has the label '{word}', expected action:cost:probability") from None
+    if "|" not in line[1] and not shown:
+        raise ValueError(f"line {line[0]} has no '|' and no label: complete it, or remove it")
+    return [str(int(word.partition(":")[0])) for word in words], shown, tag
+
+
+def _only(shown: Sequence[Any], line: Line) -> Any:
+    if len(shown) > 1:
+        raise ValueError(
+            f"the event in line {line[0]} has {len(shown)} labels, expected one. Put an empty line between events that "
+            "have a line for each arm"
+        )
+    return shown[0]
+
+
+def _of_line(line: Line) -> Event | str:
+    listed, shown, _ = _head(line)
+    if not shown:
+        return UNLABELLED
+    arms = tuple(Arm(tag=arm) for arm in listed) if len(listed) > 1 else ()
+    arm, cost, probability = _only(shown, line)
+    return Event(features_in(line[1].partition("|")[2]), arm, cost, probability, arms)
+
+
+def _of_block(block: Sequence[Line]) -> Event | str:
+    context: list[Feature] = []
+    arms: list[Arm] = []
+    shown: list[tuple[int, float, float]] = []
+    for line in block:
+        features = features_in(line[1].partition("|")[2])
+        if _is_shared(line[1]):
+            context += features
+            continue
+        _, labels, tag = _head(line)
+        shown += [(len(arms), cost, probability) for _, cost, probability in labels]
+        arms.append(Arm(tuple(features), tag))
+    if not shown:
+        return UNLABELLED
+    index, cost, probability = _only(shown, block[0])
+    return Event(context, index, cost, probability, tuple(arms))
+
+
+def features_in(text: str) -> list[Feature]:
+    """Features after the first bar: ``age:33``, ``city=paris``, or a word alone. ``|user:2`` doubles its values."""
+    features = []
+    for part in text.split("|"):
+        words = part.split()
+        namespace, _, factor = (words.pop(0) if words and not part[0].isspace() else "").partition(":")
+        scale = float(factor or 1)
+        for word in words:
+            name, colon, value = word.partition(":")
+            try:
+                number = scale * float(value) if colon else scale
+            except ValueError:
+                features.append(Feature(namespace, name, value, True))
+            else:
+                features.append(Feature(namespace, name, number, False) if colon or factor else _word(namespace, name))
+    return features
+
+
+def _word(namespace: str, word: str) -> Feature:
+    """A feature without a value, or with a category in its name: ``city=paris``."""
+    name, equals, value = word.partition("=")
+    if not equals:
+        return Feature(namespace, name, True, True)
+    return Feature(namespace, name, float(value) if re.fullmatch(SPELT_BY_NUMBER, value) else value, True)
+
+
+def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
+    """A JSON object for each event. ``ActionTaken`` among its outcomes marks an activation, and changes nothing."""
+    for number, line in enumerate(lines, start=1):
+        try:
+            if line.strip():
+                yield _of_object(json.loads(line))
+        except (ValueError, LookupError, TypeError, AttributeError) as error:
+            why = error.msg if isinstance(error, json.JSONDecodeError) else error
+            why = f"{error} is missing" if isinstance(error, KeyError) else why
+            raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
+
+
+def _of_object(event: dict[str, Any]) -> Event | str:
+    if "_outcomes" in event:
+        raise ValueError("it has several slots, which are not supported")
+    if "_label_cost" not in event:
+        return UNLABELLED
+    pdrop = float(event.get("pdrop", 0))
+    if not 0 <= pdrop <= 1:
+        raise ValueError(f"pdrop is {pdrop:g}, expected a probability")
+    if event.get("_skipLearn") or pdrop == 1:
+        return "marked _skipLearn, or with a pdrop of 1"
+    context = event["c"]
+    features = list(_flat(context))
+    if "Timestamp" in event:
+        features.append(Feature("", "Timestamp", event["Timestamp"], True))
+    cost = float(event["_label_cost"])
+    probability = float(event["_label_probability"])
+    if "_multi" not in context:
+        return Event(features, str(event["_label_Action"]), cost, probability, pdrop=pdrop)
+    arms = tuple(
+        Arm((*([Feature("", "_tag", arm["_tag"], True)] if "_tag" in arm else []), *_flat(arm)))
+        for arm in context["_multi"]
+    )
+    index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
+    if not 0 <= index < len(arms):
+        raise ValueError(f"it shows the arm with index {index} of {len(arms)}")
+    return Event(features, index, cost, probability, arms, pdrop)
+
+
+def _flat(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
+    """Features in objects and lists, however deep. An object is a namespace; keys that begin with _ are no features."""
+    if isinstance(data, dict):
+        for key, value in data.items():
+            if key == "_text":
+                yield from (Feature(name, word, True, True) for word in value.split())
+            elif not key.startswith("_"):
+                yield from _flat(value, name, key)
+    elif isinstance(data, list) and not all(isinstance(item, int | float) for item in data):
+        for item in data:
+            yield from _flat(item, namespace, name)
+    elif isinstance(data, list):
+        yield from (Feature(namespace, f"{name} {i}", value, False) for i, value in enumerate(data))
+    elif data == 1 and "=" in name:
+        yield _word(namespace, name)
+    elif data is not None:
+        yield Feature(namespace, name, float(data) if data is False else data, isinstance(data, str | bool))

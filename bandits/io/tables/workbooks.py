@@ -1,0 +1,119 @@
+"""Workbooks: their visible sheets, and which cells are shown as percentages.
+
+calamine reads values but no formats, so these are looked up in the XML of xlsx and ods files.
+"""
+
+from __future__ import annotations
+
+import io
+import re
+import zipfile
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+from xml.etree import ElementTree
+
+import numpy as np
+
+from .size import check_size
+
+ZIP, XLS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"
+BUILT_IN_PERCENT = {"9", "10"}  # numbers of the formats 0% and 0.00%
+LITERAL = re.compile(r'"[^"]*"|[\\_*].')  # in a format: a sign of percent in here does not multiply by 100
+XML_PER_TEXT = 3  # a sheet's XML needs at most as much memory as a third of its size in text
+Cells = Iterator[tuple[str, slice, slice]]  # name of the sheet, rows and columns
+
+
+class Sheet(NamedTuple):
+    """A sheet of a workbook.
+
+    Attributes:
+        cells: A frame of all its cells, from A1.
+        percent: Whether each is shown as a percentage; None if the kind of file does not tell.
+    """
+
+    cells: Any
+    percent: Any
+
+
+def is_workbook(content: bytes) -> bool:
+    """Whether a file that was unpacked is one of xlsx, xlsb, ods or xls."""
+    return content.startswith((ZIP, XLS))
+
+
+def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
+    """The visible sheets by name, and the names of the hidden ones."""
+    import pandas as pd
+    from python_calamine import SheetTypeEnum, SheetVisibleEnum
+
+    percent = None
+    if content.startswith(ZIP):
+        archive = zipfile.ZipFile(io.BytesIO(content))
+        check_size(sum(part.file_size for part in archive.infolist()) // XML_PER_TEXT)
+        if "xl/workbook.xml" in archive.namelist():
+            percent = _percent_in_xlsx(archive)
+        elif "content.xml" in archive.namelist():
+            percent = _percent_in_ods(archive)
+    with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file:
+        listed = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
+        visible = [sheet.name for sheet in listed if sheet.visible == SheetVisibleEnum.Visible]
+        frames = {
+            name: pd.read_excel(file, name, header=None, dtype=object, keep_default_na=False, na_values=[""])
+            for name in visible
+        }
+    sheets = {
+        name: Sheet(frame, None if percent is None else np.zeros(frame.shape, bool)) for name, frame in frames.items()
+    }
+    for name, rows, columns in percent or ():
+        if name in sheets:
+            sheets[name].percent[rows, columns] = True
+    return sheets, [sheet.name for sheet in listed if sheet.name not in visible]
+
+
+def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
+    if "xl/styles.xml" not in archive.namelist():
+        return
+    styles, book, links = (
+        ElementTree.fromstring(archive.read(f"xl/{name}"))
+        for name in ("styles.xml", "workbook.xml", "_rels/workbook.xml.rels")
+    )
+    own = styles.iterfind("{*}numFmts/{*}numFmt")
+    formats = BUILT_IN_PERCENT | {f.get("numFmtId") for f in own if "%" in LITERAL.sub("", f.get("formatCode", ""))}
+    percent = {str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats}
+    paths = {link.get("Id"): link.get("Target", "") for link in links}
+    for sheet in book.iterfind("{*}sheets/{*}sheet") if percent else ():
+        path = paths[_attribute(sheet, "id")]
+        r = 0
+        for row in _elements(archive, path[1:] if path.startswith("/") else f"xl/{path}", "row"):
+            r = int(row.get("r", r + 1))
+            c = 0
+            for cell in row:
+                letters = cell.get("r", "").rstrip("0123456789")
+                c = sum((ord(letter) - 64) * 26**k for k, letter in enumerate(letters[::-1])) or c + 1
+                if cell.get("s", "0") in percent:
+                    yield sheet.get("name", ""), slice(r - 1, r), slice(c - 1, c)
+
+
+def _percent_in_ods(archive: zipfile.ZipFile) -> Cells:
+    for table in _elements(archive, "content.xml", "table"):
+        rows = slice(0, 0)
+        for row in table.iterfind(".//{*}table-row"):
+            rows = slice(rows.stop, rows.stop + int(_attribute(row, "number-rows-repeated") or 1))
+            columns = slice(0, 0)
+            for cell in row:
+                columns = slice(columns.stop, columns.stop + int(_attribute(cell, "number-columns-repeated") or 1))
+                if _attribute(cell, "value-type") == "percentage":
+                    yield _attribute(table, "name"), rows, columns
+
+
+def _elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[ElementTree.Element]:
+    """The elements with a tag, one at a time."""
+    with archive.open(path) as file:
+        for _, element in ElementTree.iterparse(file):
+            if element.tag.endswith("}" + tag):
+                yield element
+                element.clear()
+
+
+def _attribute(element: ElementTree.Element, name: str) -> str:
+    """An attribute in any namespace; empty if there is none."""
+    return next((value for key, value in element.items() if key.endswith("}" + name)), "")

@@ -1,0 +1,50 @@
+"""The assignment of learners to bandits, as the designer of an algorithm may use it: ranks and peer groups."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from ..errors import UnsupportedProblem
+from ..numerics.arrays import IntArray
+
+
+class Design:
+    """The assignment of learners to bandits, for setting up arms and peer groups. Learners do not know it.
+
+    Args:
+        bandit: The bandit that each learner learns, shape (N,).
+        most_peers: Largest allowed group of learners who know each other; None for no limit.
+
+    Attributes:
+        n_bandits: Number of bandits M.
+        most_peers: As given.
+        rank: Rank of each learner among those of its bandit, from 0, shape (N,).
+        group_size: Number of learners with the same bandit, including the learner itself, shape (N,).
+    """
+
+    def __init__(self, bandit: IntArray, most_peers: int | None = None) -> None:
+        self._bandit = bandit
+        self.most_peers = most_peers
+        self.n_bandits = int(bandit.max()) + 1
+        self.rank = np.array([int((bandit[:i] == m).sum()) for i, m in enumerate(bandit)], dtype=np.int64)
+        self.group_size = np.bincount(bandit)[bandit].astype(np.int64)
+
+    def groups(self, r: int) -> IntArray:
+        """Split the learners of each bandit into groups of r, in order of rank. The last group may be smaller.
+
+        Returns:
+            The members of each learner's group, including itself, shape (N, r), filled up with -1.
+
+        Raises:
+            UnsupportedProblem: Groups of r are larger than allowed.
+        """
+        if self.most_peers is not None and r > self.most_peers:
+            raise UnsupportedProblem(
+                f"needs groups of {r}, but the environment has peers={self.most_peers}. Use smaller groups, or "
+                "increase peers."
+            )
+        members = np.full((self.rank.size, r), -1, dtype=np.int64)
+        for i, (m, q) in enumerate(zip(self._bandit, self.rank, strict=True)):
+            together = np.flatnonzero((self._bandit == m) & (self.rank // r == q // r))
+            members[i, : together.size] = together
+        return members

@@ -1,0 +1,134 @@
+"""Average consensus: learners mix arrays with their neighbours' by a symmetric, doubly stochastic matrix W.
+
+One step is ``x[i] += sum over j of W[i, j] (x[j] - x[i])``. Whatever one learner gains over a link, the other loses, so
+the sum over learners stays the same under every fault:
+
+- A link that is cut, beyond a budget, or loses its message fails in both directions, and is left out of this step.
+- With a delay, the differences are those of the round in which they were sent, and the next step begins when they have
+  arrived. (Overlapping steps would move the same difference many times, and diverge.)
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+import numpy as np
+
+from ..errors import UnsupportedProblem
+from ..numerics.arrays import BoolArray, FloatArray, IntArray
+from ..numerics.kernels import kernel
+from .links import Links
+
+_DIGITS = 7  # of what comes from LAPACK, whose last digits differ between machines
+
+
+def metropolis(gossip: FloatArray, together: BoolArray) -> FloatArray:
+    """Metropolis weights (N, N) of a gossip matrix, on the links between learners that are ``together`` (N, N).
+
+    A learner with d neighbours, unless it has a weight of its own, keeps ``1 / (d + 1)`` and offers the rest in
+    proportion to its row. A link gets the smaller of its two offers: ``1 / (1 + max(d_i, d_j))`` without edge weights.
+    A symmetric matrix with a positive diagonal stays as it is.
+
+    Raises:
+        UnsupportedProblem: A link has one direction only.
+    """
+    offers = np.where(together, gossip, 0.0)
+    np.fill_diagonal(offers, 0.0)
+    for i, j in np.argwhere((offers > 0) & (offers.T == 0)):
+        raise UnsupportedProblem(
+            f"needs an undirected network to mix, but learner {i} hears learner {j}, who does not hear it: "
+            "add the reverse edge"
+        )
+    for i, row in enumerate(offers):
+        if gossip[i, i] == 0 and (degree := np.count_nonzero(row)):
+            row *= degree / (degree + 1) / np.cumsum(row)[-1]  # summed in order: the same bits on any machine
+    weights: FloatArray = np.minimum(offers, offers.T)
+    np.fill_diagonal(weights, 1.0 - np.cumsum(weights, axis=1)[:, -1])
+    return weights
+
+
+@kernel
+def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
+    """``(W - I) values`` over those of the links (E, 2) that work, (E, B); values and the result are (N, n, B)."""
+    change = np.zeros_like(values)
+    weight = np.empty(values.shape[2])
+    flow = np.empty(values.shape[2])
+    for e in range(pairs.shape[0]):
+        i, j = pairs[e, 0], pairs[e, 1]
+        for b in range(weight.size):
+            weight[b] = weights[i, j] if arrives[e, b] else 0.0
+        for k in range(values.shape[1]):
+            for b in range(weight.size):
+                flow[b] = weight[b] * (values[j, k, b] - values[i, k, b])
+            for b in range(weight.size):
+                change[i, k, b] += flow[b]
+            for b in range(weight.size):
+                change[j, k, b] -= flow[b]
+    return change
+
+
+class Mixer:
+    """Average consensus on one array of every learner. `Network.mixer` makes one.
+
+    Attributes:
+        weights: The mixing matrix W, symmetric and doubly stochastic, shape (N, N).
+        size: Number of learners that each is connected with, including itself, shape (N,). Values tend to their mean
+            over these.
+        rounds: Rounds that one step takes: 1 and the delay.
+    """
+
+    def __init__(self, links: Links, weights: FloatArray) -> None:
+        from scipy.sparse.csgraph import connected_components
+
+        self.weights = weights
+        self.rounds = links.delay + 1
+        component = connected_components(weights > 0, directed=False)[1]
+        self._connected = component[:, None] == component
+        self.size: IntArray = self._connected.sum(axis=1)
+        self._links = links
+        self._pairs = np.ascontiguousarray(np.argwhere(np.triu(weights, 1) > 0))
+        self._under_way: FloatArray | None = None
+        self._due = self._last = 0
+
+    def mix(self, t: int, values: FloatArray) -> FloatArray:
+        """Return ``W values`` for float64 of shape (N, ..., B), as a new array; each link carries two messages.
+
+        With a delay, call it once in each round of a step. It returns the values unchanged until the step
+        ends; what a learner adds meanwhile is kept, and mixed in the next step.
+        """
+        if values.dtype != np.float64:
+            raise ValueError(f"values must be float64 to be mixed, got {values.dtype}")
+        if self.rounds > 1 and t == self._last:
+            raise ValueError(f"a mixer with a delay was called twice in round {t}: use one mixer for each array")
+        self._last = t
+        if self._under_way is None:
+            arrives = self._links.carry(t, self._pairs, values, both_ways=True)
+            table = np.ascontiguousarray(values).reshape(len(values), -1, values.shape[-1])
+            self._under_way = flows(self.weights, self._pairs, arrives, table).reshape(values.shape)
+            self._due = t + self.rounds - 1
+        if t < self._due:
+            return values.copy()
+        mixed = self._under_way
+        self._under_way = None
+        mixed += values
+        return mixed
+
+    @cached_property
+    def second_eigenvalue(self) -> float:
+        """``|lambda_2|``, the factor by which a step shrinks disagreement; of several components, the largest."""
+        return round(float(np.abs(self._spectrum[0]).max()), _DIGITS)
+
+    @cached_property
+    def excess_variance(self) -> FloatArray:
+        """Explore-exploit centrality of each learner, (N,): 0 on the complete graph, large far from the others.
+
+        It is ``size * sum over steps s >= 1 of (|row i of W^s|^2 - 1 / size)``.
+        """
+        eigenvalues, vectors = self._spectrum
+        total: FloatArray = self.size * (vectors**2 * (eigenvalues**2 / (1.0 - eigenvalues**2))).sum(axis=1)
+        return total.round(_DIGITS - 3)
+
+    @cached_property
+    def _spectrum(self) -> tuple[FloatArray, FloatArray]:
+        """Eigenvalues and eigenvectors of W without its limit."""
+        return np.linalg.eigh(self.weights - self._connected / self.size)

@@ -1,0 +1,46 @@
+"""The notice that kernels are being compiled, so that a first use does not wait in silence.
+
+It is a warning of the logger ``bandits``: Python prints that on stderr unless the program has set up logging.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+_log = logging.getLogger(__name__)
+
+
+@dataclass
+class Notice:
+    """One line for each process, once compiling goes on for longer than ``patience`` seconds."""
+
+    wanted: bool = True
+    patience: float = 0.5
+    _since: float | None = None
+    _said: bool = False
+
+    def compiling(self) -> None:
+        """Note that a kernel was not in the cache."""
+        if self._said or not self.wanted:
+            return
+        self._since = time.monotonic() if self._since is None else self._since
+        if time.monotonic() - self._since >= self.patience:
+            self._said = True
+            _log.warning("compiling with numba: this takes some seconds, on first use only")
+
+    @contextmanager
+    def only_if(self, wanted: bool) -> Iterator[None]:
+        """Stay silent inside, unless the notice is wanted."""
+        before = self.wanted
+        self.wanted = self.wanted and wanted
+        try:
+            yield
+        finally:
+            self.wanted = before
+
+
+notice = Notice()

@@ -1,0 +1,39 @@
+"""Guards around numba's private names, which any release may change.
+
+They only save time: on-disk caching, fewer wrappers, no reference counts. Where one has gone, kernels are compiled
+through numba's public interface, and give the same bits.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+_log = logging.getLogger(__name__)
+
+lost: set[str] = set()  # what this process does without
+
+
+@contextmanager
+def optional(feature: str) -> Iterator[None]:
+    """Do without a feature if the code inside fails, and note that in `lost`."""
+    try:
+        yield
+    except Exception as error:  # a changed name can fail in any way
+        if feature not in lost:
+            _log.info("this numba does not allow %s: %r", feature, error)
+        lost.add(feature)
+
+
+def known_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """The options of ``numba.njit`` that this release knows; it would refuse others only when it compiles."""
+    known = {}
+    for name, value in options.items():
+        with optional(f"the option {name}"):
+            from numba.core.cpu import CPUTargetOptions
+
+            getattr(CPUTargetOptions, name)
+            known[name] = value
+    return known

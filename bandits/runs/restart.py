@@ -1,0 +1,33 @@
+"""Restarted jobs: a job manager runs the same command again after a node has failed, or the job was pre-empted."""
+
+from __future__ import annotations
+
+import json
+import os
+from pathlib import Path
+
+from ..errors import RunFolderError
+from ..io.store.run_folder import RunFolder
+from ..scheduler.declaration import Declaration
+from ..scheduler.settings import Settings
+from ..simulation.specs import alike
+from .provenance import plays_on
+
+
+def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:
+    """Whether this is a part, or a job that SLURM has requeued, and ``out`` holds the very run that it would start.
+
+    Declaration, part and code must be the same: old results must not pass for those of an edited study.
+    """
+    if settings.part is None and os.environ.get("SLURM_RESTART_COUNT", "0") == "0":
+        return False
+    try:
+        facts = RunFolder(out).facts()
+    except RunFolderError:
+        return False
+    return (
+        "sequential" not in facts
+        and tuple(facts.get("part", ())) == tuple(settings.part or ())
+        and alike(json.loads(json.dumps(experiment.as_json())), facts["experiment"])
+        and plays_on(facts)
+    )

@@ -1,0 +1,63 @@
+"""A multi-agent environment behind PettingZoo's parallel interface."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from gymnasium import Space
+from pettingzoo import ParallelEnv
+
+from ...errors import BadParameter, UsageError
+from ..specs import Spec
+from .replications import Replications
+
+ByAgent = dict[str, Any]
+
+
+class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no types
+    """The PettingZoo environment that `to_pettingzoo` returns."""
+
+    render_mode = None
+
+    def __init__(self, environment: Spec, horizon: int) -> None:
+        self._play = Replications(environment, horizon)
+        if (n_learners := self._play.problem.n_learners) is None:
+            raise BadParameter(f"{environment.label} has a single learner: use to_gymnasium")
+        self.metadata = {"name": f"bandits_{environment.name}", "render_modes": []}
+        self.possible_agents = [f"learner_{i}" for i in range(n_learners)]
+        self.agents: list[str] = []
+        self.observation_spaces = {name: self._play.observation_space() for name in self.possible_agents}
+        self.action_spaces = {name: self._play.action_space() for name in self.possible_agents}
+
+    def observation_space(self, agent: str) -> Space[Any]:
+        """The observations of a learner."""
+        return self.observation_spaces[agent]
+
+    def action_space(self, agent: str) -> Space[Any]:
+        """The arms of a learner."""
+        return self.action_spaces[agent]
+
+    def reset(self, seed: int | None = None, options: dict[str, Any] | None = None) -> tuple[ByAgent, ByAgent]:
+        """Start replication 0 of a seed, or the next replication."""
+        self._play.start(seed)
+        self.agents = list(self.possible_agents)
+        return self._observations(), {name: self._play.arms_info() for name in self.agents}
+
+    def step(self, actions: ByAgent) -> tuple[ByAgent, ByAgent, ByAgent, ByAgent, ByAgent]:
+        """Play one round, with an arm for every learner."""
+        names = self.possible_agents
+        if missing := [name for name in self.agents if name not in actions]:
+            raise UsageError(f"{missing[0]} has no action: every learner plays in every round")
+        for name in names:
+            self._play.check(actions.get(name), self.action_spaces[name])
+        rewards, shared = self._play.step([actions[name] for name in names])
+        infos = {
+            name: {key: float(values[i]) for key, values in shared.items()} | self._play.arms_info()
+            for i, name in enumerate(names)
+        }
+        terminated, truncated = (dict.fromkeys(names, ends) for ends in self._play.ends())
+        self.agents = [] if any(self._play.ends()) else self.agents
+        return self._observations(), dict(zip(names, rewards, strict=True)), terminated, truncated, infos
+
+    def _observations(self) -> ByAgent:
+        return {name: self._play.observation() for name in self.possible_agents}

@@ -1,0 +1,164 @@
+"""Step through the replications of an environment one round at a time, for a caller that has its own loop."""
+
+from __future__ import annotations
+
+import secrets
+from typing import Any
+
+import numpy as np
+from gymnasium import Space, spaces
+
+from ...errors import BadParameter, UsageError
+from ...numerics.streams import Streams
+from ...protocol import Feedback, Problem, Traits, method
+from ...text.wording import shortened
+from ..loop import MIN_LANES
+from ..specs import Spec
+from ..unbatched import build_batched
+from ..validation import RoundValidator
+
+_LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
+
+
+class Replications:
+    """Plays one replication after the other. Each is lane 0 of the least batch, so it has the bits of a simulation.
+
+    Attributes:
+        problem: The problem of the current replication.
+        point: The point that was chosen, (d, B), which an environment with a box reads here as from an agent.
+
+    Raises:
+        BadParameter: The horizon is wrong, or the environment does not fit a loop of actions and rewards.
+    """
+
+    def __init__(self, spec: Spec, horizon: int | None) -> None:
+        if not isinstance(spec, Spec) or spec.kind != "environment":
+            raise BadParameter(f"expected an environment, such as environment('river_swim'), got {_brief(spec)}")
+        self._spec = spec
+        self._seed = secrets.randbits(64)
+        self._replication = -1
+        self._environment = build_batched(spec, Streams(0, MIN_LANES))
+        self.problem: Problem = self._environment.problem
+        traits = Traits.of(self._environment)
+        horizon = self.problem.episode if horizon is None else horizon
+        if isinstance(horizon, bool) or not isinstance(horizon, int | np.integer) or not 1 <= horizon < 2**32:
+            raise BadParameter(f"horizon must be a number of rounds, such as horizon=1000, got {_brief(horizon)}")
+        if horizon > (traits.most_rounds or horizon):
+            raise BadParameter(f"the data of {spec.label} hold {traits.most_rounds:,} rounds: shorten the horizon")
+        if spec.arrivals is not None:
+            raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
+        if method(self._environment, "refuse") and self.problem.context is not None:
+            raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
+        self._horizon = int(horizon)
+        self._knows_regret = not traits.regret_unknown
+        self._t = self._horizon + 1  # the round to play next
+
+    def observation_space(self) -> Space[Any]:
+        """The state of an MDP, the context, or the constant 0."""
+        context = self.problem.context
+        if context is None or self.problem.episode is not None:
+            return spaces.Discrete(1 if context is None else context.n_features)
+        shape = (context.n_features, self.problem.n_arms) if context.per_arm else (context.n_features,)
+        return spaces.Box(*(context.feature_range or (-_LARGE, _LARGE)), shape=shape, dtype=np.float64)
+
+    def action_space(self) -> Space[Any]:
+        """An arm, a point, an arm for each position of a slate, or the number of a feasible slate."""
+        problem = self.problem
+        if problem.box is not None:
+            return spaces.Box(problem.box[:, 0], problem.box[:, 1], dtype=np.float64)
+        if problem.lists is not None:
+            return spaces.Discrete(len(problem.lists))
+        if problem.n_places is not None:
+            return spaces.MultiDiscrete([problem.n_arms] * problem.n_places)
+        return spaces.Discrete(problem.n_arms)
+
+    def start(self, seed: int | None) -> None:
+        """Start replication 0 of a seed, or without one the next replication."""
+        seed, replication = (self._seed, self._replication + 1) if seed is None else (seed, 0)
+        self._environment = self._spec.build(Streams(seed, MIN_LANES, replication))
+        self._seed = seed
+        self._replication = replication
+        self.problem = self._environment.problem
+        if begin := method(self._environment, "begin"):
+            begin(self._horizon)
+        if self.problem.box is not None:
+            self._environment.watch(self)
+        self._validator = RoundValidator(self.problem, MIN_LANES, replication)
+        self._t = 1
+        self._observe()
+
+    def _observe(self) -> None:
+        self._context = self._validator.context(self._environment.observe(self._t), last=True)
+        self._available = None if self.problem.absent is None else ~self.problem.absent(self._t)
+
+    def observation(self) -> Any:
+        """The observation of the next round; after the horizon, that of the last one."""
+        if self.problem.context is None:
+            return 0
+        return self._context[..., 0].copy() if self.problem.episode is None else int(self._context[:, 0].argmax())
+
+    def arms_info(self) -> dict[str, Any]:
+        """The arms of the next round: ``action_mask`` where they sleep, and ``renewed``, the one that was replaced."""
+        info: dict[str, Any] = {}
+        if self._available is not None:
+            info["action_mask"] = self._available[:, 0].astype(np.int8)
+        if (renewed := method(self._environment, "renewed")) and self._t <= self._horizon:
+            info["renewed"] = -1 if (arm := renewed(self._t)) is None else int(arm[0])
+        return info
+
+    def check(self, action: Any, space: Space[Any]) -> None:
+        """Refuse an action outside its space, or outside an episode."""
+        if self._t > self._horizon:
+            raise UsageError("no episode is running: call reset() first")
+        if (np.asarray(action) if space.shape and isinstance(action, list | tuple) else action) not in space:
+            raise BadParameter(f"the action must lie in {_brief(space)}, got {_brief(action)}")
+
+    def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
+        """Play an action of `action_space`, or one for each learner. Returns the reward and the other feedback."""
+        arms = self._arms(np.asarray(action))
+        feedback = self._validator.feedback(self._environment.step(self._t, arms))
+        reward = feedback.reward[..., 0].tolist()
+        info = self._info(feedback)
+        if self._available is not None:
+            info["played"] = arms[..., 0].tolist()
+        self._t += 1
+        if self._t <= self._horizon:
+            self._observe()
+        return reward, info
+
+    def ends(self) -> tuple[bool, bool]:
+        """Terminated, at the end of the problem's own episode or single round; truncated, at any other horizon."""
+        over = self._t > self._horizon
+        own = self._horizon == (self.problem.episode or 1)
+        return over and own, over and not own
+
+    def _arms(self, action: Any) -> Any:
+        """The action in every lane, as the environment takes it. The next available arm stands in for an absent one."""
+        problem = self.problem
+        if problem.box is not None:
+            self.point = np.repeat(action.astype(np.float64)[:, None], MIN_LANES, axis=1)
+            return np.zeros(MIN_LANES, dtype=np.int64)
+        if problem.lists is not None:
+            action = problem.lists[action]
+        elif problem.n_places is not None:  # an arm that is named twice is shown once
+            action = np.array([*dict.fromkeys(action.tolist()), *[-1] * problem.n_places][: problem.n_places])
+        arms = np.repeat(action.astype(np.int64)[..., None], MIN_LANES, axis=-1)
+        if self._available is not None:
+            for b, available in enumerate(np.broadcast_to(self._available, (problem.n_arms, MIN_LANES)).T):
+                there = np.flatnonzero(available)
+                arms[..., b] = np.where(action < 0, -1, there[np.searchsorted(there, action) % there.size])
+        return arms
+
+    def _info(self, feedback: Feedback) -> dict[str, Any]:
+        info = {"regret": feedback.regret[..., 0].tolist()} if self._knows_regret else {}
+        if feedback.observations is not None:
+            info["observations"] = seen = feedback.observations[..., 0].copy()
+            if self.problem.n_places is not None:  # NaN would differ from itself in Gymnasium's test of determinism
+                info |= {"observations": np.nan_to_num(seen), "observed": ~np.isnan(seen)}
+        if feedback.costs is not None:
+            info["costs"] = feedback.costs[..., 0].copy()
+        return info
+
+
+def _brief(value: Any) -> str:
+    return shortened(" ".join(repr(value).split()), 60)

@@ -1,0 +1,37 @@
+"""A single-agent environment behind Gymnasium's interface."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from gymnasium import Env
+from gymnasium.envs.registration import EnvSpec
+
+from ...errors import BadParameter
+from ..specs import Spec
+from .replications import Replications
+
+
+class BanditEnv(Env[Any, Any]):
+    """The Gymnasium environment that `to_gymnasium` returns."""
+
+    def __init__(self, environment: Spec, horizon: int | None = None) -> None:
+        self._play = Replications(environment, horizon)
+        if self._play.problem.n_learners is not None:
+            raise BadParameter(f"{environment.label} has {self._play.problem.n_learners} learners: use to_pettingzoo")
+        self.observation_space = self._play.observation_space()
+        self.action_space = self._play.action_space()
+        arguments = {"environment": environment, "horizon": horizon}
+        self.spec = EnvSpec(f"bandits/{environment.name}", f"{__name__}:BanditEnv", kwargs=arguments)
+
+    def reset(self, *, seed: int | None = None, options: dict[str, Any] | None = None) -> tuple[Any, dict[str, Any]]:
+        """Start replication 0 of a seed, or the next replication."""
+        super().reset(seed=seed)
+        self._play.start(seed)
+        return self._play.observation(), self._play.arms_info()
+
+    def step(self, action: Any) -> tuple[Any, float, bool, bool, dict[str, Any]]:
+        """Play one round."""
+        self._play.check(action, self.action_space)
+        reward, info = self._play.step(action)
+        return self._play.observation(), reward, *self._play.ends(), info | self._play.arms_info()

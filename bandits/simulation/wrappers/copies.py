@@ -1,0 +1,144 @@
+"""Independent copies of a single-learner agent: n learners in B replications are one batch of n B lanes.
+
+Copy i of replication r is replication ``r n + i`` of the wrapped agent. So it has random numbers of its own, and the
+same ones in any batch. The agent sees a problem of one learner: no network, and no collisions except as rewards of 0.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ...errors import BadParameter, PlayError, UnsupportedProblem
+from ...numerics.arrays import BoolArray, IntArray, empty
+from ...numerics.kernels import kernel, unsigned
+from ...numerics.streams import Streams
+from ...problem import GrowingArms, Population
+from ...protocol import Agent, Feedback, Problem, method
+from ..validation import RoundValidator
+
+_SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
+_NOT_PER_LEARNER = {"n_places": "slates", "box": "points", "budgets": "budgets", "observation_sd": "side observations"}
+
+
+@kernel
+def _first_absent(action: IntArray, absent: BoolArray) -> int:
+    """First lane whose arm is absent, or -1."""
+    for b in range(action.size):
+        if absent[unsigned(action[b]), b]:
+            return b
+    return -1
+
+
+class Copies:
+    """Plays n copies of an agent in each replication; actions and rewards are (n, B).
+
+    Args:
+        build: Constructs the agent, as ``build(problem, streams)``.
+        problem: The multi-agent problem.
+        streams: Random streams of the batch.
+        n: Number of copies.
+        active: The arms that each copy may play, bool (K, n, B), until `activate` adds more; None for all.
+        family: Sets of copies with different numbers here have independent random numbers.
+
+    Attributes:
+        agent: The wrapped agent, with n B lanes.
+
+    Raises:
+        UnsupportedProblem: The problem has parts that cannot be divided among learners.
+    """
+
+    def __init__(
+        self,
+        build: Callable[[Problem, Streams], Agent],
+        problem: Problem,
+        streams: Streams,
+        n: int,
+        *,
+        active: BoolArray | None = None,
+        family: int = 0,
+    ) -> None:
+        for field, what in _NOT_PER_LEARNER.items():
+            if getattr(problem, field) is not None:
+                raise UnsupportedProblem(f"copies of an agent cannot play a multi-agent environment with {what}")
+        if active is not None and problem.absent is not None:
+            raise UnsupportedProblem("active sets cannot be combined with sleeping arms: a set may have no arm awake")
+        if (end := streams.first + streams.size) * n > 2**32:
+            raise BadParameter(f"{n} learners in {end:,} replications exceed 2^32 random streams: use fewer of either")
+        self._n = n
+        self._outer = problem
+        lanes = n * streams.size
+        self._inactive = None if active is None else GrowingArms(~self._by_lane(active))
+        self._action = empty((n, streams.size), np.int64)
+        self._played = empty(lanes, np.int64)
+        self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
+        alone = self._problem_of_one()
+        seed = (streams.seed + (1 + family) * _SEED_STEP) % 2**64
+        own = Streams(seed, lanes, n * streams.first)
+        self.agent = build(alone, own)
+        own.agent.earliest = own.ties.earliest = 1
+        self._pending = method(self.agent, "played")
+        self._validator = RoundValidator(alone, lanes, streams.first, copies=n)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        """Choose an arm for each copy: int64, shape (n, B). The copies of a replication see the same context."""
+        action = self._validator.action(self.agent.act(t, None if context is None else self._repeated(context)))
+        if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
+            raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
+        self._action[:] = self._by_copy(action)
+        return self._action
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Let each copy learn from its own reward."""
+        self._by_copy(self._played)[:] = action
+        self._by_copy(self._feedback.reward)[:] = feedback.reward
+        if self._pending is not None:
+            self._pending(t, self._played)
+        self.agent.update(t, self._played, self._feedback)
+
+    def activate(self, arms: BoolArray) -> None:
+        """Add arms, bool (K, n, B), to the active sets."""
+        if self._inactive is not None:
+            self._inactive.add(self._by_lane(arms))
+
+    def holds(self, arm: IntArray) -> BoolArray:
+        """Whether each copy may play the arm named for it, (n,): shape (n, B)."""
+        if self._inactive is None:
+            return np.ones(self._action.shape, dtype=np.bool_)
+        return ~self._inactive(0).reshape(self._outer.n_arms, -1, self._n)[arm, :, np.arange(self._n)]
+
+    def _problem_of_one(self) -> Problem:
+        """The problem as a copy sees it, with what is given per replication repeated for its lanes."""
+        outer = self._outer
+        changes: dict[str, Any] = dict.fromkeys(field.name for field in dataclasses.fields(Population))
+        changes["absent"] = self._inactive if outer.absent is None else self._absent
+        if outer.best_action is not None:
+            changes["best_action"] = self._best_action
+        if outer.context is not None and (features := outer.context.features) is not None and features.shape[-1] > 1:
+            changes["context"] = dataclasses.replace(outer.context, features=self._repeated(features))
+        return dataclasses.replace(outer, informed_action=None, best_single_arm=None, **changes)
+
+    def _absent(self, t: int) -> BoolArray:
+        assert self._outer.absent is not None  # see `_problem_of_one`
+        absent = self._outer.absent(t)
+        return absent if absent.shape[1] == 1 else self._repeated(absent)
+
+    def _best_action(self, t: int) -> IntArray:
+        assert self._outer.best_action is not None  # see `_problem_of_one`
+        return np.broadcast_to(self._outer.best_action(t), self._action.shape).T.flatten()
+
+    def _by_copy(self, lanes: NDArray[Any]) -> NDArray[Any]:
+        """A view of (n B,) as (n, B)."""
+        return lanes.reshape(-1, self._n).T
+
+    def _by_lane(self, values: NDArray[Any]) -> NDArray[Any]:
+        """(.., n, B) as (.., n B)."""
+        return np.ascontiguousarray(values.swapaxes(-1, -2)).reshape(*values.shape[:-2], -1)
+
+    def _repeated(self, values: NDArray[Any]) -> NDArray[Any]:
+        """(.., B) as (.., n B)."""
+        return np.repeat(values, self._n, axis=-1)

@@ -1,0 +1,193 @@
+"""External environments: a plain Python class for one replication, with one object per replication."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter, PlayError
+from ...numerics.streams import Streams
+from ...protocol import Feedback, FloatArray, IntArray, Problem, method
+from ...registry import register_environment
+from ...text.wording import shortened
+from .external_agent import wrapping_class
+
+_NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
+
+
+class _ExternalEnvironment:
+    make: Callable[..., Any]
+
+    def __init__(self, streams: Streams, **parameters: Any) -> None:
+        def objects(of: Streams) -> list[Any]:
+            return [type(self).make(seed, **parameters) for seed in of.instance.integers(0, 2**32).tolist()]
+
+        # A spare copy of replication 0, the same in every batch, shows the problem and whether regret is known.
+        (spare,) = objects(Streams(streams.seed))
+        self.problem = _problem_of(spare)
+        self._passes_t = {name: _takes_round(spare, name) for name in ("observe", "step", "best_action")}
+        self.note = getattr(spare, "note", None)
+        if method(spare, "best_action"):
+            self.best_action = self._best_action
+        self._objects = [spare]
+        self.observe(1)
+        self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
+        self._objects = objects(streams)
+        if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
+            raise ValueError("make returned the same object twice: each replication needs a new one")
+        if not all(_same(_problem_of(one), self.problem) for one in self._objects):
+            raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
+
+    def _call(self, name: str, t: int, *columns: Sequence[Any]) -> list[Any]:
+        """Call a method of every object, with the round if it takes that, and with its entry of each column."""
+        first = (t,) if self._passes_t[name] else ()
+        return [getattr(one, name)(*first, *own) for one, *own in zip(self._objects, *columns, strict=True)]
+
+    def observe(self, t: int) -> FloatArray | None:
+        contexts = self._call("observe", t) if method(self._objects[0], "observe") else [None]
+        if (declared := self.problem.context) is None:
+            if contexts[0] is not None:
+                raise PlayError(
+                    "observe returned a context, but none is declared: set problem = Problem(n_arms=..., "
+                    "context=Context(n_features=..., per_arm=...))"
+                )
+            return None
+        shape = (declared.n_features, self.problem.n_arms) if declared.per_arm else (declared.n_features,)
+        return _stacked(contexts, shape, "the context from observe")
+
+    def step(self, t: int, action: IntArray) -> Feedback:
+        results = [_as_feedback(result) for result in self._call("step", t, action.tolist())]
+        shapes: dict[str, tuple[int, ...]] = {"reward": (), "regret": ()}
+        if self.problem.observation_sd is not None:
+            shapes["observations"] = (self.problem.n_arms,)
+        if self.problem.budgets is not None:
+            shapes["costs"] = (len(self.problem.budgets),)
+        return Feedback(
+            **{
+                name: _stacked([getattr(result, name) for result in results], shape, f"the {name} from step")
+                for name, shape in shapes.items()
+            }
+        )
+
+    def _best_action(self, t: int) -> IntArray:
+        return np.array(self._call("best_action", t))
+
+    def bound(self) -> None:
+        return None
+
+
+def _problem_of(one: Any) -> Problem:
+    """The attribute ``problem`` of an object, or a `Problem` of its ``n_arms`` and ``reward_range``."""
+    problem = getattr(one, "problem", None)
+    if not isinstance(problem, Problem):
+        n_arms = getattr(one, "n_arms", None)
+        interval = getattr(one, "reward_range", None)
+        if not isinstance(n_arms, int | np.integer) or n_arms < 1:
+            raise ValueError(f"needs an attribute n_arms of at least 1, or problem = Problem(...), got {n_arms=}")
+        if interval is not None:
+            if _numbers(interval, (2,)) is None or not interval[0] < interval[1]:
+                raise ValueError(f"reward_range must be (low, high), got {shortened(repr(interval), 60)}")
+            interval = (float(interval[0]), float(interval[1])) if np.isfinite(interval).all() else None
+        problem = Problem(n_arms=int(n_arms), reward_range=interval)
+    for name in _NEED_A_BATCH:
+        if getattr(problem, name) is not None:
+            raise ValueError(f"Problem({name}=...) needs an environment on arrays: use @register_environment")
+    return problem
+
+
+def _takes_round(one: Any, name: str) -> bool:
+    """Whether a method takes the round first: it needs one more argument than it would otherwise, or one named t."""
+    if (function := method(one, name)) is None:
+        if name == "step":
+            raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
+        return False
+    parameters = inspect.signature(function).parameters
+    required = [p for p in parameters.values() if p.default is p.empty and p.kind <= p.POSITIONAL_OR_KEYWORD]
+    if "t" in list(parameters)[1:]:
+        raise ValueError(f"{name}({', '.join(parameters)}) must take the round t as its first argument")
+    return "t" in parameters or len(required) > (name == "step")
+
+
+def _same(a: Any, b: Any) -> bool:
+    """Whether two problems, or fields of them, are equal."""
+    if dataclasses.is_dataclass(a) and type(a) is type(b):
+        return all(_same(value, vars(b)[name]) for name, value in vars(a).items())
+    return a is b or np.array_equal(a, b)
+
+
+def _as_feedback(result: Any) -> Feedback:
+    if isinstance(result, Feedback):
+        return result
+    reward, regret = result if isinstance(result, tuple) and len(result) == 2 else (result, np.nan)
+    return Feedback(reward, regret)  # type: ignore[arg-type]  # of one replication
+
+
+def _stacked(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
+    """Numbers or arrays of this shape, one for each replication, as one array whose last axis is the replication."""
+    if (array := _numbers(values, (len(values), *shape))) is None:
+        wrong = next(value for value in values if _numbers(value, shape) is None)
+        got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shortened(repr(wrong), 60)
+        raise PlayError(f"{what} must be {f'numbers of shape {shape}' if shape else 'a number'}, got {got}")
+    return np.ascontiguousarray(np.moveaxis(array, 0, -1), dtype=np.float64)
+
+
+def _numbers(value: Any, shape: tuple[int, ...]) -> Any:
+    """The value as an array, if it holds numbers in this shape; else None."""
+    try:
+        array = np.array(value)
+    except ValueError:  # ragged
+        return None
+    return array if array.shape == shape and array.dtype.kind in "biuf" else None
+
+
+def external_environment(name: str, make: Callable[..., Any], *, source: str = "") -> type:
+    """Register an external environment: a plain Python class for one replication, with one object per replication.
+
+    The object has ``n_arms`` and, if rewards are bounded, ``reward_range``; or a `Problem` as its ``problem``. Its
+    method ``step(arm)`` returns ``reward, regret``, or the reward alone if regret is unknown. For side observations or
+    costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
+    the context, (d,) or (d, K), and ``best_action()``, for oracles. Each method may take the round ``t`` first.
+
+    Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
+    also makes a spare object, and plays one round on it to see whether regret is known.
+
+    Args:
+        name: Name to register.
+        make: ``make(seed, **parameters)`` returns the object for one replication. The seed is a whole number below
+            2^32, from the replication's stream: draw all random numbers from it, and results are the same in any batch.
+            Keyword-only arguments become parameters of the environment.
+        source: Paper or package that it comes from.
+
+    Returns:
+        The environment class that was registered.
+
+    Raises:
+        BadParameter: ``make`` is not callable, or takes no seed.
+
+    Example:
+        >>> import random
+        >>> from bandits import agent, environment, external_environment, simulate
+        >>> class Coins:
+        ...     n_arms, reward_range = 2, (0, 1)
+        ...
+        ...     def __init__(self, seed, *, gap=0.5):
+        ...         self.means, self.random = [0.25, 0.25 + gap], random.Random(seed)
+        ...
+        ...     def step(self, arm):
+        ...         return self.random.random() < self.means[arm], max(self.means) - self.means[arm]
+        >>> _ = external_environment("my_coins", Coins)
+        >>> log = simulate(environment("my_coins", gap=0.25), agent("etc", m=10), horizon=20, replications=2)
+        >>> log.to_pandas(at=20)["regret"].tolist()
+        [2.5, 2.5]
+    """
+    cls = wrapping_class("environment", name, make, _ExternalEnvironment, ("seed",))
+    positional = [p for p in inspect.signature(make).parameters.values() if p.kind <= p.VAR_POSITIONAL]
+    required = [p for p in positional if p.default is p.empty and p.kind is not p.VAR_POSITIONAL]
+    if not positional or len(required) > 1 or "seed" in [p.name for p in positional[1:]]:
+        takes = ", ".join(p.name for p in positional)
+        raise BadParameter(f"make must take a seed, then keywords, got ({takes}): write (seed, *, parameters...)")
+    return register_environment(name, source=source)(cls)

@@ -1,0 +1,137 @@
+"""Comparisons of two agents as sentences, for `bandits compare`, `Log.compare` and reports."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Mapping
+from typing import Any
+
+from .numbers import p_value, percent, rounded_up, whole, with_error
+
+
+def pair_line(pair: Mapping[str, Any]) -> str:
+    """A comparison in plain words.
+
+    Args:
+        pair: The fields of `bandits.analysis.statistics.comparison.Comparison`.
+    """
+    agent, other = pair["agent"], pair["other"]
+    noun = "replication" if pair["replications"] == 1 else "replications"
+    pairs = pair["pairs"] or f"{whole(pair['replications'])} {'paired' if pair['paired'] else 'unpaired'} {noun}"
+    if pair["replications"] < 2:
+        return f"{agent} and {other} cannot be compared: {pairs}"
+    when = pair["when"] or f"{'T' if pair['at_horizon'] else 't'} = {whole(pair['t'])}"
+    what = f"{pair['column']} at {when}"
+    if math.isnan(pair["gain"]):
+        return f"{agent} and {other} cannot be compared: {what} is NaN or infinite in some replications; {pairs}"
+    if math.isnan(pair["low"]):  # one item, or one network, played several times
+        return f"{agent} and {other} cannot be compared: {pairs}"
+    if pair["gain"] == pair["low"] == pair["high"] == 0:
+        return f"{agent} and {other} are equal: the same {what} throughout; {pairs}"
+    by = f"{_gain(pair['gain'], pair['low'], pair['high'])} {what}; {p_value(pair['p_holm'])}, {pairs}"
+    if pair["separated"]:
+        return f"{agent} is {'better' if pair['judged'] else 'lower'} than {other} by {by}"
+    if math.isinf(pair["replications_90"]):
+        return f"{agent} and {other} are not separated: difference {by}"
+    for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
+    return (
+        f"{agent} and {other} are not separated: difference {by}; if that is the true difference, "
+        f"{for_80} replications would separate them with power 80 %, {for_90} with 90 %"
+    )
+
+
+def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
+    """A row of `Log.verdicts` in plain words."""
+    agent = verdict["agent"]
+    other = verdict["other"]
+    played = whole(verdict["replications"])
+    gain = _gain(verdict["gain"], verdict["low"], verdict["high"])
+    when = f"{gain} {column} at look {verdict['look']}, {played} paired replications"
+    return {
+        "separated": f"{agent} is better than {other} by {when}",
+        "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {when}",
+        "same": f"{agent} and {other} are equal: the same {column} in {played} replications",
+        "open": f"{agent} and {other} are not separated: difference {when}",
+    }[verdict["state"]]
+
+
+def sequential_note(alpha: float, fewest: int) -> str:
+    """How far the verdicts of a sequential test can be trusted.
+
+    Args:
+        alpha: Bound on the probability of any wrong claim.
+        fewest: Fewest replications behind a verdict. With probability 95 %, a failure that comes in more than 3 of so
+            many runs has been seen (the rule of three).
+    """
+    return (
+        "The number of replications of this run was not fixed in advance, so use these results. Other p-values and "
+        f"intervals look more certain than they are. Any wrong claim has probability at most {alpha:g}, if no agent "
+        f"fails rarely but badly: {fewest} replications may miss what happens in 1 run of {round(fewest / 3)}. "
+        "A larger --replications makes the first comparison later."
+    )
+
+
+def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
+    """What a neural run says of the variant that its claim is about.
+
+    Args:
+        about: Label of the variant.
+        other: Label of the one that it is compared with.
+        metric: The metric.
+        gain: The fields of `bandits.analysis.statistics.comparison.Gain`.
+    """
+    mean = gain["mean"]
+    low = gain["low"]
+    high = gain["high"]
+    if math.isnan(mean):
+        return f"{about} and {other} cannot be compared: {metric} is NaN or infinite in some replications"
+    if math.isnan(low):
+        return f"{about} and {other} cannot be compared by {metric}"
+    if gain["separated"]:
+        by = _gain(abs(mean), *sorted((abs(low), abs(high))))
+        return f"{about} is {'better' if mean > 0 else 'worse'} than {other} by {by} {metric}"
+    if mean == low == high == 0:
+        return f"{about} and {other} have the same {metric} throughout"
+    return f"{about} and {other} are not separated: difference {_gain(mean, low, high)} {metric}"
+
+
+def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
+    """Who won a run, and how sure that is, in one sentence; empty where nobody can know.
+
+    Args:
+        chances: Of each environment, how likely each agent's mean is the best; see `bandits.Log.best`.
+        column: What the mean is of.
+        surely: Above this chance an agent is separated from all others.
+    """
+    ranked = [sorted(agents.items(), key=lambda entry: -entry[1]) for agents in chances.values()]
+    ranked = [agents for agents in ranked if len(agents) > 1 and not math.isnan(agents[0][1])]
+    won = Counter(agents[0][0] for agents in ranked if agents[0][1] > surely)
+    if len(ranked) == 1:
+        (first, chance), (second, less), *_ = ranked[0]
+        if won:
+            return f"{first} won: its mean {column} is the best with a probability of {percent(chance)}."
+        leading = f"{first} is the best with a probability of {percent(chance)}, {second} with {percent(less)}"
+        return f"No agent won clearly: {leading}."
+    if not ranked:
+        return ""
+    of = f"of {len(ranked)} environments"
+    if not won:
+        leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
+        return f"No agent won clearly on any {of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
+    wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
+    wins[0] += f" {of}"
+    least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
+    sure = f"(at least {math.floor(100 * least)} % sure)"
+    unclear = len(ranked) - won.total()
+    return f"{', '.join(wins)} {sure}{f'; on {unclear} no agent won clearly' * bool(unclear)}."
+
+
+def gain_text(gain: Mapping[str, Any]) -> str:
+    """The fields of `bandits.analysis.statistics.comparison.Gain` as a difference with its interval."""
+    return _gain(gain["mean"], gain["low"], gain["high"])
+
+
+def _gain(gain: float, low: float, high: float) -> str:
+    middle, lower, upper = with_error(gain, low, high)
+    return f"{middle} (no interval)" if math.isnan(low) else f"{middle} [{lower}, {upper}]"

@@ -1,0 +1,37 @@
+"""HTML in which every text is escaped: pages are put together by `html` alone, and mypy refuses any other text.
+
+    html("<h1>{name}</h1>{table}", name="<b>mine</b>", table=result_table(rows))
+
+Text becomes `Html` only as a template here, so a value that nobody thought of, such as a seed, cannot slip through.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from html import escape
+from typing import Any
+
+from .wording import visible
+
+
+class Html(str):
+    """Text that is HTML already."""
+
+    __slots__ = ()
+
+
+def html(template: str, **values: Any) -> Html:
+    """Fill in a template: values that are `Html` as they are, all others as text."""
+    return Html(template.format_map({name: _as_html(value) for name, value in values.items()}))
+
+
+def joined(parts: Iterable[Html], between: str = "") -> Html:
+    """Pieces of HTML one after the other."""
+    return Html(between.join(parts))
+
+
+def _as_html(value: Any) -> Html:
+    if isinstance(value, Html):
+        return value
+    lines = str(value).split("\n")  # which are kept, as in the text of a program
+    return Html("\n".join(escape(visible(line)) for line in lines))

@@ -1,0 +1,35 @@
+"""Installation commands for missing extras, for a checkout or an installed package."""
+
+from __future__ import annotations
+
+import importlib
+import shlex
+from pathlib import Path
+from typing import Any
+
+from ..errors import UsageError
+
+DISTRIBUTION = "bandits-engine"  # what pip calls us; "bandits" on the package index is somebody else's
+
+
+def install_command(extra: str) -> str:
+    """The command that installs an extra of ours, such as ``pip install 'bandits-engine[neural]'``.
+
+    In a checkout it names the checkout's folder, so that it works wherever it is pasted.
+    """
+    root = Path(__file__).resolve().parents[2]
+    if (root / "pyproject.toml").is_file():
+        return f"pip install -e {shlex.quote(f'{root}[{extra}]')}"
+    return f"pip install {shlex.quote(f'{DISTRIBUTION}[{extra}]')}"
+
+
+def import_of_extra(module: str, extra: str) -> Any:
+    """Import a module that an extra of ours installs.
+
+    Raises:
+        UsageError: It is not installed.
+    """
+    try:
+        return importlib.import_module(module)
+    except ImportError as error:
+        raise UsageError(f"needs {module}, which is not installed: {install_command(extra)}") from error

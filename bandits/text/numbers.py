@@ -1,0 +1,104 @@
+"""Formatting of numbers, intervals and p-values for tables, figures and reports."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+
+CROSSED_NOTE = (
+    "Pairs share item, noise and network. The t test counts items and networks as samples, not replications. With "
+    "three networks or fewer, corrected p-values can be several times too small."
+)
+
+
+def number(value: float, digits: int = 4) -> str:
+    """A number for people: ``digits`` significant figures, a dash for NaN."""
+    if value is None or math.isnan(value):
+        return "-"
+    if math.isinf(value):
+        return str(value)
+    if value != 0 and (abs(value) >= 10 ** (digits + 2) or abs(value) < 1e-3):
+        return f"{value:.{digits - 1}e}"
+    decimals = max(0, digits - 1 - math.floor(math.log10(abs(value)))) if value else 0
+    return f"{value:,.{min(decimals, digits)}f}"
+
+
+def interval(low: float, high: float, digits: int = 4) -> str:
+    """An interval for people, a dash where there is none."""
+    return "-" if math.isnan(low) else f"[{number(low, digits)}, {number(high, digits)}]"
+
+
+def count_text(count: float) -> str:
+    """A mean of counts: whole where it is, else without zeros at the end."""
+    return f"{count:,.0f}" if count == round(count) else re.sub(r"(\.\d*[1-9])0+$", r"\1", number(count))
+
+
+def interval_note(summary: pd.DataFrame) -> str:
+    """What the intervals of a neural run are for."""
+    if not summary["shared"].any():
+        return "Intervals are for the mean over replications (Student's t)."
+    most = int(summary["networks"].max())
+    return (
+        "Intervals are for the mean over items and networks, if these are shared (crossed bootstrap, with the width of "
+        "Student's t). "
+        + (
+            f"With {most} networks, intervals are wide if networks differ, and their coverage is slightly below 95 %."
+            if most > 1
+            else "With one network, they say nothing about other networks."
+        )
+    )
+
+
+def with_error(value: float, low: float, high: float) -> tuple[str, str, str]:
+    """A number with its interval, all with the decimals that the width of the interval leaves meaningful."""
+    half = (high - low) / 2
+    if not 0 < half < math.inf:
+        return f"{value:.4g}", f"{low:.4g}", f"{high:.4g}"
+    decimals = max(0, -math.floor(math.log10(half / 2)))  # half a width of 2 or more shows its first digit
+    return f"{value:z,.{decimals}f}", f"{low:z,.{decimals}f}", f"{high:z,.{decimals}f}"
+
+
+def whole(n: int) -> str:
+    """A whole number for people: 1000, 10,000."""
+    return f"{n:,}" if n >= 10_000 else str(n)
+
+
+def p_value(p: float) -> str:
+    """A p-value for people."""
+    if p < 1e-6:
+        return "p < 1e-6"
+    return f"p = {p:.1e}" if p < 1e-3 else f"p = {p:.2g}"
+
+
+def percent(share: float) -> str:
+    """A probability that was counted in random draws, which cannot tell small ones from 0."""
+    if math.isnan(share):
+        return "-"
+    if share < 0.001:
+        return "< 0.1 %"
+    return "> 99.9 %" if share > 0.999 else f"{100 * share:.1f} %"
+
+
+def rate_text(rate: float) -> str:
+    """A click or conversion rate as it would be typed: 3.3 %."""
+    return f"{100 * rate:.4g} %"
+
+
+def for_json(value: Any) -> Any:
+    """The same data with None for NaN and infinities, which JSON lacks, and lists for tuples."""
+    if isinstance(value, dict):
+        return {name: for_json(entry) for name, entry in value.items()}
+    if isinstance(value, tuple | list):
+        return [for_json(entry) for entry in value]
+    return None if isinstance(value, float) and not math.isfinite(value) else value
+
+
+def rounded_up(n: float) -> int:
+    """A number of 1 or more, rounded up to two digits."""
+    unit = 10 ** max(0, math.floor(math.log10(n)) - 1)
+    return int(math.ceil(n / unit) * unit)

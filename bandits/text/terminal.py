@@ -1,0 +1,44 @@
+"""Terminal output: every line, table and progress bar of the command line, and its machine-readable text.
+
+Labels, causes and names of files come from run folders, which may be a stranger's, and from what was typed. None of
+them can steer the terminal, fake a line or fill the screen.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+from typing import IO, TYPE_CHECKING
+
+from .numbers import for_json
+from .wording import one_line
+
+if TYPE_CHECKING:
+    from rich.text import Text
+
+
+def say(text: object, stream: IO[str] | None = None) -> None:
+    """Print one line for people, a result unless another stream than stdout is given."""
+    print(one_line(str(text)), file=stream, flush=True)
+
+
+def remark(text: object) -> None:
+    """Print one line on stderr: an error, a warning, or what a user should know beside the results."""
+    say(text, sys.stderr)
+
+
+def hand_over(text: str) -> None:
+    """Print text for programs to stdout as it is, such as CSV or LaTeX, made safe by what wrote it."""
+    print(text, end="" if text.endswith("\n") else "\n")
+
+
+def print_json(data: object) -> None:
+    """Print one line of JSON that every parser reads: null stands for what is no finite number."""
+    hand_over(json.dumps(for_json(data)))
+
+
+def rich_line(text: str, style: str = "") -> Text:
+    """One safe line for tables and bars of rich, in which it reads no markup."""
+    from rich.text import Text
+
+    return Text(one_line(text), style=style)

@@ -1,0 +1,65 @@
+"""Phrasing helpers: counts with their nouns, lists of names, and escaping and shortening of untrusted text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+MOST_LETTERS = 1000  # of a line for people: some twelve lines of a terminal
+MOST_OF_A_WORD = 300  # letters, which a path hardly reaches
+MOST_NAMED = 4  # in a sentence
+
+_LONG_WORD = re.compile(rf"\S{{{MOST_OF_A_WORD + 1},}}")
+# Controls (C0, C1, newlines), those that reorder letters, other ends of lines, and halves of letters
+_STEERS = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def count(n: int, noun: str) -> str:
+    """A whole number and its noun: "1 replication", "1,000 replications", "2 paired replications"."""
+    return f"{n:,} {noun}" if n == 1 else f"{n:,} {noun}s"
+
+
+def duration(seconds: float) -> str:
+    """So long, in the unit that suits: 40 s, 12 minutes, 5 hours, 12 days."""
+    for unit, length in (("days", 86_400), ("hours", 3600), ("minutes", 60)):
+        if seconds >= 2 * length:
+            return f"{seconds / length:,.0f} {unit}"
+    return f"{seconds:.0f} s"
+
+
+def file_size(n: float) -> str:
+    """So many bytes, in the unit that suits: 40 kB, 12 MB, 1.3 TB."""
+    for unit, length in (("TB", 1e12), ("GB", 1e9), ("MB", 1e6)):
+        if n >= length:
+            return f"{n / length:,.3g} {unit}"
+    return f"{n / 1e3:,.0f} kB"
+
+
+def listed(names: Sequence[str], last: str) -> str:
+    """Names in a sentence, with "and" or "or" before the last: "a, b and c"."""
+    return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"
+
+
+def some(names: Sequence[str], last: str, rest: str = "more") -> str:
+    """Names as `listed` has them, but of many only the first few: "a, b, c and 9 more"."""
+    if len(names) > MOST_NAMED:
+        names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} {rest}"]
+    return listed(names, last)
+
+
+def visible(text: str) -> str:
+    r"""Text in which what would steer a terminal, end a line or reorder letters stands as its escape: ``\x1b``."""
+    return _STEERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
+
+
+def shortened(text: str, most: int = MOST_LETTERS) -> str:
+    """Text of about that length at most: of a longer one both ends, and between them how long it is."""
+    if len(text) <= most:
+        return text
+    return f"{text[: most // 2]} ... ({len(text):,} characters) ... {text[-(most // 2) :]}"
+
+
+def one_line(text: str) -> str:
+    """Text from anywhere as one line for people, its long words and then itself shortened."""
+    words = _LONG_WORD.sub(lambda match: shortened(match[0], MOST_OF_A_WORD), text)
+    return visible(shortened(words))
