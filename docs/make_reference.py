@@ -29,7 +29,6 @@ from bandits.registry import Entry, entries
 from bandits.simulation.specs import Spec
 
 REFERENCE = Path(__file__).resolve().parent / "reference"
-BY_HAND = ("log-schema.md", "input-formats.md", "architecture.md", "glossary.md")  # beside the pages made here
 
 MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows of each: its names, or all in __all__
     "bandits": None,
@@ -86,9 +85,11 @@ def pages() -> dict[str, str]:
 
 
 def index_page(made: Iterable[str]) -> str:
-    """What there is."""
+    """The index of the reference: the pages made here, then those that are written by hand."""
+    made = list(made)
+    by_hand = sorted({page.name for page in REFERENCE.glob("*.md")} - {*made, "README.md"})
     listed = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in made)
-    others = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in BY_HAND)
+    others = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in by_hand)
     return f"# Reference\n\nWritten by `make docs` from the docstrings:\n\n{listed}\n\nFormats and terms:\n\n{others}\n"
 
 
@@ -399,9 +400,6 @@ def main() -> None:
     """Write the short pages, and remove those that are not made."""
     made = lists()
     REFERENCE.mkdir(exist_ok=True)
-    for old in REFERENCE.glob("*.md"):
-        if old.name not in (*made, *BY_HAND):
-            old.unlink()
     for name, text in made.items():
         (REFERENCE / name).write_text(text)
 

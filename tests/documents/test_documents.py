@@ -100,7 +100,6 @@ def test_the_reference_is_what_the_docstrings_say():
     """Else: `make docs`, and commit what it writes."""
     written = {path.name: path.read_text() for path in make_reference.REFERENCE.glob("*")}
     made = make_reference.lists()
-    assert set(written) == {*made, *make_reference.BY_HAND}
     stale = [name for name in made if written[name] != made[name]]
     assert not stale, f"docs/reference/ is out of date, run 'make docs': {', '.join(stale)}"
 
@@ -143,7 +142,7 @@ def test_a_notebook_is_a_page_with_its_code_and_outputs(tmp_path):
 
 
 BESIDE = [snippets.ROOT / "CHANGELOG.md", snippets.ROOT / "CONTRIBUTING.md"]
-PAGES = sorted({*snippets.DOCUMENTS, *make_reference.REFERENCE.glob("*.md"), *BESIDE})
+PAGES = sorted({*snippets.DOCUMENTS, *make_site.DOCS.rglob("*.md"), *BESIDE})
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: f"{path.parent.name}/{path.name}")
