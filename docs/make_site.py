@@ -98,7 +98,7 @@ def linked(file: Path) -> Iterator[Path]:
 
 def markdown(file: Path) -> str:
     """A page as it is read beside the code, but the full reference; of a notebook, its text, code and outputs."""
-    if file.parent == make_reference.REFERENCE and file.name not in make_reference.BY_HAND:
+    if file.parent == make_reference.REFERENCE and file.name in make_reference.pages():
         return make_reference.pages()[file.name]
     if file.suffix == ".md":
         return file.read_text()
