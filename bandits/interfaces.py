@@ -1,13 +1,11 @@
 """Optional methods of agents and environments, as typed protocols.
 
-`bandits.protocol` has the methods that every agent and environment needs. The engine looks for those below by their
-names, so a class need not inherit from anything. If it does, an editor completes the method, the type checker verifies
-its signature, and a class that lacks it cannot be constructed:
+`bandits.protocol` has the methods that every agent and environment needs. The engine finds those below with
+`supports`, so a class need not inherit from anything. If it does, an editor completes the method, the type checker
+verifies its signature, and a class that lacks it cannot be constructed:
 
     class MyAgent(SupportsRecommendation):
         def answer(self) -> IntArray: ...
-
-Only agents of the package are asked for ``for_requests``, the fast path of `Policy.act_many`; it is not public.
 
 Shapes use K for arms, B for replications and N for learners.
 """
@@ -20,9 +18,11 @@ from functools import partial
 from typing import Any, Protocol, TypeGuard, TypeVar
 
 from .numerics.arrays import BoolArray
+from .numerics.streams import Streams
 from .protocol import Bound, Feedback, FloatArray, IntArray, Problem, RoundKernels, method
 
 __all__ = [
+    "SupportsActiveArms",
     "SupportsActiveSets",
     "SupportsArmIndex",
     "SupportsBegin",
@@ -34,11 +34,14 @@ __all__ = [
     "SupportsLeadingArm",
     "SupportsLearnEach",
     "SupportsLogColumns",
+    "SupportsLogExport",
+    "SupportsLowerBound",
     "SupportsMaskedUpdate",
     "SupportsMoreBounds",
     "SupportsMortalArms",
     "SupportsPendingPlays",
     "SupportsPhases",
+    "SupportsPlayInTurn",
     "SupportsPropensities",
     "SupportsRecommendation",
     "SupportsRejection",
@@ -48,6 +51,7 @@ __all__ = [
     "SupportsRoundKernels",
     "SupportsSampleComplexity",
     "SupportsStateSize",
+    "SupportsStickyArms",
     "SupportsUpperBound",
     "SupportsUpperBoundOf",
     "SupportsWatch",
@@ -62,6 +66,8 @@ def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
     This is how the engine finds optional methods, so the type checker verifies each of their calls. Unlike with
     ``isinstance``, data under a method's name, such as a counter ``played``, do not count.
     """
+    if interface is SupportsPhases:  # the one protocol of data, not of methods
+        return isinstance(getattr(holder, "phases", None), list | tuple)
     return all(method(holder, name) for name in vars(interface)["__abstractmethods__"])
 
 
@@ -160,21 +166,32 @@ class SupportsEstimate(Protocol):
         """The predicted mean of each arm, (K, B)."""
 
 
-class SupportsActiveSets(Protocol):
-    """Inspection: a multi-agent algorithm whose learners each play a subset of the arms.
+class SupportsActiveArms(Protocol):
+    """Inspection: a multi-agent algorithm whose learners each play a subset of the arms, their active set.
 
-    The environment `collaborative` logs how the best arms spread, and warns if one cannot reach a learner. It uses
-    either method without the other. It also reads two attributes, if the agent has them: ``contacts``, bool (N, N),
-    whom each learner asks outside the gossip matrix, and ``remarks``, a list of warnings for the user.
+    The environment `collaborative` logs how the best arms spread.
     """
 
     @abstractmethod
     def holds(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its active set: bool (N, B)."""
 
+
+class SupportsStickyArms(Protocol):
+    """Inspection: a multi-agent algorithm whose learners each have a sticky set of arms, which they never drop.
+
+    The environment `collaborative` warns if a best arm cannot reach a learner. It also reads two attributes, if the
+    agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix, and ``remarks``, a list
+    of warnings for the user.
+    """
+
     @abstractmethod
     def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether that arm is in its sticky set, which it never drops: bool (N, B)."""
+        """Whether the arm named for each learner, (N,), is in its sticky set: bool (N, B)."""
+
+
+class SupportsActiveSets(SupportsActiveArms, SupportsStickyArms, Protocol):
+    """Inspection: a multi-agent algorithm with both active and sticky sets."""
 
 
 class SupportsUpperBound(Protocol):
@@ -216,6 +233,14 @@ class SupportsRoundKernel(Protocol):
         """``step`` as a partial of a kernel, ``step(t, action, reward, regret)``, which writes the last two."""
 
 
+class SupportsBulkRequests(Protocol):
+    """Speed: the fast path of `Policy.act_many`. It is not public: only agents of the package are asked."""
+
+    @abstractmethod
+    def for_requests(self, problem: Problem, streams: Streams) -> Any:
+        """Return a policy that scores many requests at once with the agent's current model."""
+
+
 # --- environments: set-up and logging
 
 
@@ -249,7 +274,7 @@ class SupportsRemarks(Protocol):
 
     @abstractmethod
     def remarks(self, agent: Any) -> Sequence[str]:
-        """Lines that a user should read before the two play."""
+        """Warnings about this agent, one line each, which are shown before the run."""
 
 
 class SupportsLogColumns(Protocol):
@@ -264,7 +289,23 @@ class SupportsLogColumns(Protocol):
         """
 
 
+class SupportsLogExport(Protocol):
+    """Logging: an environment that replays logged data, and can export them for off-policy evaluation."""
+
+    @abstractmethod
+    def bandit_feedback(self) -> Mapping[str, Any]:
+        """The logged data in the format of the package ``obp``."""
+
+
 # --- environments: dynamics
+
+
+class SupportsPlayInTurn(Protocol):
+    """Dynamics: a multi-agent environment in which some learners can play before the others."""
+
+    @abstractmethod
+    def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
+        """Play the arms (G, B) of some learners (G,), and return their rewards: see `Problem.play_in_turn`."""
 
 
 class SupportsRejection(Protocol):
@@ -324,6 +365,14 @@ class SupportsGaps(Protocol):
     @abstractmethod
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """The best mean minus the mean of an arm, (B,); beside ``best_single_arm``, means over all contexts."""
+
+
+class SupportsLowerBound(Protocol):
+    """Lower bounds: an environment that knows the least regret of any consistent agent."""
+
+    @abstractmethod
+    def bound(self) -> Bound | None:
+        """Lower bound on regret of agents that are good on every instance; None if unknown."""
 
 
 class SupportsMoreBounds(Protocol):

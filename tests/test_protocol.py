@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -55,9 +56,18 @@ def test_the_protocol_names_all_that_anybody_asks_an_agent_or_environment_for():
     holder = r'(?:self\._)?(?:agent|player|environment|env|world)|lookup\("(?:agent|environment)", [\w.]+\)\.target'
     asking = re.compile(rf'(?:method|getattr|hasattr)\((?:{holder}), "(\w+)"')
     asked = {name for path in files for name in asking.findall(path.read_text())}
-    assert {"answer", "holds", "renewed", "state_size"} <= asked
+    assert "bandit" in asked
     text = Path(protocol.__file__).read_text() + Path(interfaces.__file__).read_text()
     assert asked - set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", text, flags=re.M)) == set()
+
+
+def test_supports_needs_every_method_of_a_protocol_and_a_list_for_phases():
+    holder = SimpleNamespace(holds=lambda arm: arm, keeps=3, phases=2)
+    kinds = [name for name in interfaces.__all__ if interfaces.supports(holder, getattr(interfaces, name))]
+    assert kinds == ["SupportsActiveArms"]
+    holder.keeps, holder.phases = holder.holds, [4, 2]
+    kinds = [name for name in interfaces.__all__ if interfaces.supports(holder, getattr(interfaces, name))]
+    assert kinds == ["SupportsActiveArms", "SupportsActiveSets", "SupportsPhases", "SupportsStickyArms"]
 
 
 @pytest.mark.parametrize("name", OPTIONAL)
