@@ -34,7 +34,7 @@ class Slots(NamedTuple):
 
 @kernel
 def most_played(slots: Slots, ending: BoolArray, offer: IntArray) -> None:
-    """Where a phase ends (N, B), the arm played most in it, the first in the list among equals."""
+    """Write the most played arm of each phase that is ``ending`` (N, B) into ``offer``; ties go to the first slot."""
     for i in range(offer.shape[0]):
         for b in range(offer.shape[1]):
             if ending[i, b]:
@@ -70,7 +70,7 @@ def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
 def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots) -> None:
     """Put the arm in ``news`` (N, B), -1 for none, into a slot, unless the list has it.
 
-    What is known of an arm without a slot lies in ``stored_pulls`` and ``stored_sum``, each (N, K, B).
+    The statistics of arms without a slot are in ``stored_pulls`` and ``stored_sum``, each (N, K, B).
     """
     for i in range(news.shape[0]):
         for b in range(news.shape[1]):
@@ -80,9 +80,9 @@ def adopt(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: Float
                 known |= slots.arms[i, s, b] == arm
             if known:
                 continue
-            leaves = slots.arms[i, slot, b]
-            stored_pulls[i, leaves, b] = slots.pulls[i, slot, b]
-            stored_sum[i, leaves, b] = slots.reward_sum[i, slot, b]
+            dropped = slots.arms[i, slot, b]
+            stored_pulls[i, dropped, b] = slots.pulls[i, slot, b]
+            stored_sum[i, dropped, b] = slots.reward_sum[i, slot, b]
             n, total = stored_pulls[i, arm, b], stored_sum[i, arm, b]
             slots.arms[i, slot, b] = arm
             slots.pulls[i, slot, b] = slots.before[i, slot, b] = n
@@ -94,13 +94,15 @@ class Gossip(Phased):
     """Every learner plays UCB on its sticky arms and on a fixed number of recommended ones.
 
     Attributes:
-        offers: What each learner recommends, the arm it played most in its last completed phase, shape (N, B).
+        offers: Each learner's recommendation, the arm it played most in its last completed phase, shape (N, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._before = np.zeros_like(self.pulls)
-        stored = (len(self.arms), problem.n_arms, streams.size) if self.has_dynamic else (0, 0, 0)
+        stored = (0, 0, 0)  # without dynamic slots, no arm ever leaves
+        if self.has_dynamic:
+            stored = (len(self.arms), problem.n_arms, streams.size)
         self._stored_pulls = np.zeros(stored)
         self._stored_sum = np.zeros(stored)
         self.offers = self.arms[:, 0].copy()
@@ -129,10 +131,15 @@ class Gossip(Phased):
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
         """The best arms of the partners' bandits; and any arm can stay in a slot that the own best arm leaves free."""
-        return self._recommended(best), np.where((best & sticky).any(axis=1), self.n_dynamic, self.n_dynamic - 1)
+        best_is_sticky = (best & sticky).any(axis=1)
+        free_slots = np.where(best_is_sticky, self.n_dynamic, self.n_dynamic - 1)
+        return self._recommended(best), free_slots
 
     def _recommended(self, best: BoolArray) -> BoolArray:
-        return best if self._bandit is not None else np.broadcast_to(best.any(axis=0), best.shape)
+        """The arms that partners go on recommending to each learner, from each learner's best arms; both (N, K)."""
+        if self._bandit is not None:  # partners share the learner's bandit
+            return best
+        return np.broadcast_to(best.any(axis=0), best.shape)
 
     def _slots(self) -> Slots:
         return Slots(self.pulls, self._before, self.reward_sum, self.width, self.arms)

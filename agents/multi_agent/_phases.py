@@ -136,18 +136,19 @@ class Phased(ActiveArms, ABC):
         np.put_along_axis(sticky, self.arms[:, : self.n_sticky, 0], True, axis=1)
         recommended, stale = self._recurrent(gaps == 0, sticky)
         known = sticky | recommended
-        costliest = -np.sort(-cost * ~known, axis=1)
-        bound: FloatArray = (cost * known + costliest * (np.arange(gaps.shape[1]) < stale[:, None])).sum(axis=1)
+        costliest = -np.sort(-cost * ~known, axis=1)  # in the worst case, these are the arms that stay by chance
+        stays = np.arange(gaps.shape[1]) < stale[:, None]
+        bound: FloatArray = (cost * known + costliest * stays).sum(axis=1)
         return bound
 
     @abstractmethod
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
-        """From each learner's best and sticky arms, both (N, K), the arms that go on entering its list.
+        """Find the recurrent arms, which go on entering a list, from each learner's best and sticky arms, (N, K).
 
         Returns:
-            Those that it is told of for ever, (N, K) or (K,), and the number of others that can stay by chance, (N,).
+            The arms that are recommended for ever, (N, K) or (K,), and how many others can stay by chance, (N,).
         """
 
     def _dynamic_slots(self, others: int) -> int:
-        """Dynamic slots where so many arms are not sticky; more than these make all arms sticky."""
+        """Number of dynamic slots, given the number of arms that are not sticky; if larger, all arms become sticky."""
         return self.n_dynamic

@@ -33,7 +33,9 @@ def sticky_size_of(design: Design, n_arms: int, sticky: Sticky, size: int | None
         if not 1 <= size <= n_arms:
             raise ValueError(f"sticky_size must lie in 1..{n_arms}, got {size}")
         return size
-    share = n_arms / (design.rank.size if sticky == "global" else int(design.group_size.min()))
+    if sticky == "global":
+        return math.ceil(n_arms / design.rank.size)
+    share = n_arms / int(design.group_size.min())
     if sticky == "random":
         share = max(share * math.log(design.n_bandits / gamma), 1.0)
     return min(n_arms, math.ceil(share))

@@ -89,8 +89,8 @@ class ChawlaContextAware(ChawlaContextUnaware):
             np.maximum(self.last_told, messages.sent * self.as_set(arm), out=self.last_told)
         else:
             told = self.as_set(arm)
-            joins = (told if self._always else told & ~self._listed()).any(axis=1)
-            self.recommendation = np.where(joins, arm, self.recommendation)
+            accepted = told if self._always else told & ~self._listed()
+            self.recommendation = np.where(accepted.any(axis=1), arm, self.recommendation)
             self.last_told[told] = t
             self.network.pull_all_peers(t, arm, self.members, "recommendation")
         self._outdated = True
@@ -105,7 +105,8 @@ class ChawlaContextAware(ChawlaContextUnaware):
     def _listed(self) -> BoolArray:
         """The M most recent distinct recommendations, (N, K, B)."""
         listed = np.zeros(self.last_told.shape, dtype=np.bool_)
-        np.put_along_axis(listed, np.argsort(-self.last_told, axis=1, kind="stable")[:, : self._n_bandits], True, 1)
+        latest_first = np.argsort(-self.last_told, axis=1, kind="stable")
+        np.put_along_axis(listed, latest_first[:, : self._n_bandits], True, axis=1)
         return listed & (self.last_told > 0)
 
     def _share(self, listed: BoolArray) -> BoolArray:
@@ -117,8 +118,8 @@ class ChawlaContextAware(ChawlaContextUnaware):
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
         """Unless all learners go on hearing of M distinct best arms, any arm can stay in a share."""
         recommended, none = super()._recurrent(best, sticky)
-        settles = self.network.complete and best.sum() == len(best) and recommended[0].sum() == self._n_bandits
-        if not settles:
+        distinct_best_arms = best.sum() == len(best) and recommended[0].sum() == self._n_bandits
+        if not (self.network.complete and distinct_best_arms):
             return recommended, self._share_size
         if self._always or not self.network.reliable:
             return recommended, none

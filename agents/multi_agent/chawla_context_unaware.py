@@ -90,17 +90,22 @@ class ChawlaContextUnaware(Phased):
         """Copy the statistics of the active arms from their slots."""
         live = np.take_along_axis(self.active, self.arms, axis=1)
         for table, slots in ((self._all_pulls, self.pulls), (self._all_sums, self.reward_sum)):
-            np.put_along_axis(table, self.arms, np.where(live, slots, np.take_along_axis(table, self.arms, 1)), axis=1)
+            stored = np.take_along_axis(table, self.arms, axis=1)
+            np.put_along_axis(table, self.arms, np.where(live, slots, stored), axis=1)
 
     def _activate(self, active: BoolArray) -> None:
         """Fill the dynamic slots with the active arms that are not sticky, in order, and give the rest a low index."""
         self._store()
         self.active = active
         self._outdated = False
-        order = np.argsort(self._sticky.astype(np.int8) + (self._sticky | ~active), axis=1, kind="stable")
+        priority = self._sticky.astype(np.int8) + (self._sticky | ~active)  # 0: active, 1: inactive, 2: sticky
+        order = np.argsort(priority, axis=1, kind="stable")
         self.arms[:, self.n_sticky :] = order[:, : self.arms.shape[1] - self.n_sticky]
-        live, pulls, sums = (np.take_along_axis(x, self.arms, 1) for x in (active, self._all_pulls, self._all_sums))
-        self.pulls[:], self.reward_sum[:] = pulls, np.where(live, sums, -HUGE)
+        live = np.take_along_axis(active, self.arms, axis=1)
+        pulls = np.take_along_axis(self._all_pulls, self.arms, axis=1)
+        sums = np.take_along_axis(self._all_sums, self.arms, axis=1)
+        self.pulls[:] = pulls
+        self.reward_sum[:] = np.where(live, sums, -HUGE)
         self.width[:] = np.where(live & (pulls == 0), HUGE, 1.0 / np.sqrt(np.maximum(pulls, 1.0)))
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:

@@ -43,7 +43,9 @@ class ConsensusThompson(Consensus):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Play the largest draw; a Beta prior needs no first round of all arms."""
-        return super().act(t) if self._gaussian else np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
+        if self._gaussian:
+            return super().act(t)
+        return np.asarray(self.scores(t).argmax(axis=1), dtype=np.int64)
 
     def scores(self, t: int) -> FloatArray:
         """A draw from every posterior."""

@@ -56,9 +56,12 @@ class ConsensusUCB(Consensus):
         check_positive("gamma", gamma, "with gamma <= 0 UCB never explores")
         super().__init__(problem, streams, **shared)
         self.gamma = gamma
-        coop = bonus == "coop"
-        self._centrality = self.mixer.excess_variance[:, None, None] if coop else 0.0
-        self._log_n = 0.0 if coop else np.array([log(n) for n in self.n.flat]).reshape(self.n.shape)
+        self._centrality = np.zeros(self.n.shape)
+        self._log_n = np.zeros(self.n.shape)
+        if bonus == "coop":
+            self._centrality.flat = self.mixer.excess_variance
+        else:
+            self._log_n.flat = [log(n) for n in self.n.flat]
 
     def scores(self, t: int) -> FloatArray:
         """The upper confidence bounds."""

@@ -64,8 +64,8 @@ class DDUCB(Consensus):
 
     Attributes:
         statistics: The learners' own pulls and rewards in this stage, shape (N, 2, K, B).
-        mixing: Those that are being mixed.
-        mixed: Those that are mixed, and in use.
+        mixing: The statistics of the last stage, which are being mixed.
+        mixed: The statistics of earlier stages, which are mixed and in use.
     """
 
     def __init__(
@@ -100,7 +100,9 @@ class DDUCB(Consensus):
         pulls = np.maximum(pulls, 1.0 / self.n)  # too few accelerated steps can leave negative weights
         stages, own = divmod(t - 1 - self._n_arms, self._stage)
         sizes, size_of = np.unique(self.n, return_inverse=True)
-        known = sizes * (self._n_arms + (stages - 1) * self._stage) if stages else np.full_like(sizes, self._n_arms)
+        known = np.full_like(sizes, self._n_arms)  # until the first stage ends, a learner has its own first pulls
+        if stages:
+            known = sizes * (self._n_arms + (stages - 1) * self._stage)
         log_s = np.array([log(s + own) for s in known])[size_of].reshape(self.n.shape)
         index: FloatArray = sums / pulls + self.sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
         return index
@@ -120,7 +122,8 @@ class DDUCB(Consensus):
         """Chebyshev's recurrence, for ``T_r(W / lambda_2) / T_r(1 / lambda_2)`` after r steps."""
         if self.accelerated and step > 0:
             square = self.mixer.second_eigenvalue * self.mixer.second_eigenvalue
-            self._momentum = 1.0 / (1.0 - square * (0.5 if step == 1 else 0.25 * self._momentum))
+            factor = 0.5 if step == 1 else 0.25 * self._momentum
+            self._momentum = 1.0 / (1.0 - square * factor)
             averaged = self._previous + self._momentum * (averaged - self._previous)
         self._previous = self.mixing
         self.mixing = averaged

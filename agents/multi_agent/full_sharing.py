@@ -38,7 +38,8 @@ class FullSharing(CentralisedUCB):
         super().__init__(problem, streams, alpha=alpha)
         self._network = required(problem.network, "network")
         self._others = required(problem.design, "design").group_size[:, None] - 1
-        self._bits = self._network.bits_per_message + (64 if problem.noise_sd is not None else 1)
+        reward_bits = 1 if problem.noise_sd is None else 64
+        self._bits = self._network.bits_per_message + reward_bits
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb the round of all learners and count their messages."""

@@ -31,7 +31,7 @@ __all__ = ["GosineAsync"]
 
 @kernel
 def next_phase(key: Key, t: int, shortest: IntArray, longest: IntArray, phase: IntArray, end: IntArray) -> int:
-    """Where a learner's phase ends at t, draw the length of its next, (N, B); return the first end of all."""
+    """Draw the next phase of each learner whose phase ends in round t, (N, B); return the earliest end of any."""
     soonest = np.int64(2**62)
     for i in range(end.shape[0]):
         for b in range(end.shape[1]):
@@ -87,14 +87,14 @@ class GosineAsync(Gossip):
         self._soonest = self._next(t)
 
     def _next(self, t: int) -> int:
-        """Draw what follows the phases that end at t; return the first end of all."""
+        """Draw the phases that begin after round t; return the earliest end of any phase."""
         if int(self._phases.max()) + 1 >= self._shortest.size:
             self._extend(2 * self._shortest.size + 64)
         return int(next_phase(self._key, t, self._shortest, self._longest, self._phases, self._ends))
 
     def _extend(self, phases: int) -> None:
         """Tables of the shortest and longest length of each phase, from phase 1."""
-        ends = [phase_end(j, self.beta) if j else 0 for j in range(phases)]
+        ends = [0, *(phase_end(j, self.beta) for j in range(1, phases))]
         lengths = np.diff(ends, prepend=0)
         self._shortest = lengths.astype(np.int64)
         self._longest = np.array([math.ceil(min((1.0 + self.slack) * n, 2.0**62)) for n in lengths], dtype=np.int64)

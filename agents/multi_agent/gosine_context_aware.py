@@ -52,7 +52,8 @@ def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntAr
                 left = int(uniform_at(key, b, t, i) * n_replies)
                 for n in members[i]:
                     if n >= 0 and receiver[n, b] == i:
-                        picked[i, b] = arm[n, b] if left == 0 else picked[i, b]
+                        if left == 0:
+                            picked[i, b] = arm[n, b]
                         left -= 1
 
 
@@ -76,7 +77,7 @@ class GosineContextAware(Gossip):
 
     @property
     def contacts(self) -> BoolArray:
-        """Who asks whom beside the gossip: the peers, shape (N, N)."""
+        """Links between peers, which are outside the gossip graph, shape (N, N)."""
         return contacts_of(self.members)
 
     def finish_phase(self, t: int) -> None:
@@ -97,7 +98,7 @@ class GosineContextAware(Gossip):
         self.take(picked, last - 1)
 
     def _recommended(self, best: BoolArray) -> BoolArray:
-        """Of all bandits' best arms, those that a learner is in charge of."""
+        """The best arms of all bandits that are handed over to each learner, (N, K)."""
         size = (self.members >= 0).sum(axis=1, keepdims=True)
         in_charge = np.take_along_axis(self.members, np.arange(best.shape[1]) % size, axis=1)
         share: BoolArray = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])

@@ -122,5 +122,5 @@ class GossipWrapper:
         return self.learners.holds(arm)
 
     def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether that arm is in its sticky set: shape (N, B)."""
+        """Whether the arm named for each learner, (N,), is in its sticky set: shape (N, B)."""
         return self._sticky[arm, np.arange(arm.size)]

@@ -39,7 +39,7 @@ class MCTopM:
     Attributes:
         pulls, reward_sum: Plays and rewards of each arm and player, in rounds without a collision, (K, N, B).
         index: Indices of the last round, (K, N, B).
-        arm: Where each player is, (N, B).
+        arm: The arm of each player, (N, B).
         seated, met: Whether it has a seat, and has just collided, (N, B).
     """
 
@@ -57,6 +57,7 @@ class MCTopM:
         self._sits = self.seated
 
     def _indices(self, t: int) -> FloatArray:
+        """KL-UCB indices of round t, (K, N, B)."""
         k, n, b = self.pulls.shape
         pulls = self.pulls.reshape(k, n * b)
         index = np.empty((k, n * b))
@@ -78,7 +79,8 @@ class MCTopM:
         choices = np.where(leaves & lower.any(axis=0), lower, top)
         moves = leaves | (self.met & ~self.seated)
         self._sits = ~moves
-        return np.where(moves, np.where(choices, draws, -1.0).argmax(axis=0), self.arm)
+        random_choice = np.where(choices, draws, -1.0).argmax(axis=0)
+        return np.where(moves, random_choice, self.arm)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         assert feedback.observations is not None  # players who collide have them

@@ -54,8 +54,8 @@ class Players(NamedTuple):
         phase: The number p of the phase.
         pulls: Rounds that all players together have spent on each open arm.
         open: The open arms, in order; only the first ``n_open`` count.
-        own: What it got from each arm in this phase.
-        total: What all players got from each arm.
+        own: Its sum of rewards from each arm in this phase.
+        total: Sum of all players' rewards from each arm.
     """
 
     doing: IntArray
@@ -90,14 +90,15 @@ def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
             elif doing == TALK:
                 sender, receiver, arm, bit = message(since, players.n_players[i, b], n_open, players.phase[i, b])
                 says_one = sender == rank and (int(players.own[players.open[arm, i, b], i, b]) >> bit) % 2 == 1
-                action[i, b] = players.open[(receiver if says_one else rank) % n_open, i, b]
+                target = receiver if says_one else rank  # a collision with the receiver is a 1
+                action[i, b] = players.open[target % n_open, i, b]
             else:
                 action[i, b] = seat
 
 
 @kernel
 def message(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, int, int, int]:
-    """Who tells whom of which open arm, and which bit, in a round of the talk."""
+    """Return sender, receiver, open arm and bit position of a round of the communication phase."""
     rest, bit = divmod(since, phase + 2)
     rest, arm = divmod(rest, n_open)
     sender, receiver = divmod(rest, n_players - 1)
@@ -108,7 +109,7 @@ def message(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, i
 def learn(
     players: Players, action: IntArray, reward: FloatArray, met: FloatArray, seeking: int, log_horizon: float
 ) -> None:
-    """Take in what each player got, and whether it met somebody, (N, B); ``seeking`` is how long the first part is."""
+    """Update each player from its reward and collision, (N, B); ``seeking`` is the length of the first part."""
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
@@ -118,7 +119,7 @@ def learn(
             players.since[i, b] = since + 1
             if doing == SEEK:
                 last = since + 1 == seeking
-                if players.seat[i, b] < 0 and (last or met[i, b] == 0.0):  # in the end even if somebody else is there
+                if players.seat[i, b] < 0 and (last or met[i, b] == 0.0):  # at last, even after a collision
                     players.seat[i, b] = arm
                 if last:
                     players.doing[i, b] = COUNT
@@ -180,7 +181,7 @@ def decide(players: Players, i: int, b: int, arm: int, log_horizon: float) -> No
             left += 1
     if players.doing[i, b] == STAY:
         return
-    if left == 0 or n_players <= n_found:  # somebody miscounted in the second part
+    if left == 0 or n_players <= n_found:  # a player miscounted in the second part
         players.doing[i, b] = STAY
         players.seat[i, b] = arm
         return

@@ -52,11 +52,13 @@ def exchange(
                 continue
             to = i
             if members.shape[1] > 1:
-                own, group = False, 0
+                from_peer = False
+                group_size = 0
                 for j in range(members.shape[1]):
-                    own |= members[i, j] == n
-                    group += members[i, j] >= 0
-                to = i if own else members[i, offers[n, b] % group]
+                    from_peer |= members[i, j] == n
+                    group_size += members[i, j] >= 0
+                if not from_peer:
+                    to = members[i, offers[n, b] % group_size]
             if linked[to, n]:
                 replies[0, i, b] = n
                 replies[1, i, b] = to
@@ -141,7 +143,7 @@ class Links:
         return arrives
 
     def _linked(self, t: int) -> BoolArray:
-        """Between whom messages pass in round t, shape (N, N)."""
+        """Mark the pairs of learners between which messages pass in round t, shape (N, N)."""
         linked = np.ones((len(self.messages),) * 2, dtype=np.bool_)
         for learner, first, last in self._away:
             if first <= t <= last:

@@ -20,7 +20,7 @@ class Messages:
         arm: The arm in the message, shape (N, B); -1 if no message arrives.
         from_peers: Whether learners asked their peers instead of partners from the gossip matrix.
         sent: The round of the question.
-        topic: What `Network.pull_all_peers` asked about.
+        topic: The label that was given to `Network.pull_all_peers`.
     """
 
     sender: IntArray

@@ -63,6 +63,15 @@ def test_peers_tell_each_other_two_arms_in_each_phase():
     assert (env.network.bits == 4 * env.network.messages).all()
 
 
+def test_the_favourite_of_a_peer_that_is_away_is_dropped():
+    """Learners 0 and 2 are peers, and phases end in rounds 8 and 27."""
+    spec = TWO.with_parameters(away=[[2, 20, 30]])
+    for horizon, known in ((26, True), (27, False)):
+        env, player = build(spec, agent("chawla_context_aware", r=2))
+        play(env, player, horizon)
+        assert ((player.peer_favourites[1, 0] >= 0) == known).all()
+
+
 @pytest.mark.parametrize("name", ["chawla_context_unaware", "chawla_context_aware"])
 def test_they_say_that_they_are_recalled(name):
     assert "as recalled, not checked against the text" in lookup("agent", name).source

@@ -119,6 +119,14 @@ def test_faults_slow_mixing_down_and_keep_the_sum(fault):
     assert (np.ptp(values, axis=0).max() < 1e-6) == ("budget" not in fault)
 
 
+def test_mixing_keeps_the_budget_of_both_ends_of_a_link():
+    net, values = network(budget=7), numbers()
+    mixer = net.mixer()
+    for t in range(1, 31):
+        values = mixer.mix(t, values)
+    assert net.messages.max() == 7
+
+
 def test_what_is_added_during_a_delayed_step_is_kept():
     net, first = network(delay=2), numbers()
     mixer = net.mixer()

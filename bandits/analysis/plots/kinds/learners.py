@@ -51,7 +51,8 @@ def draw_learners(
             "--per-learner, or extras=('learners',)"
         )
     values = {facts.cell: _of_learners(chosen, facts, at) for facts in cells}
-    need_replications(most := max(map(len, values.values())))
+    most = max(map(len, values.values()))
+    need_replications(most)
     labels = chosen.colour_order
     groups = by_environment(cells)
     grid = Grid.of(list(groups), chosen.agent_labels)
@@ -89,9 +90,12 @@ def _learner_axis(panel: Any, facts: CellInfo) -> FloatArray:
             panel.axvspan(x[bandit == m].min() - 0.5, x[bandit == m].max() + 0.5, color="black", alpha=0.05, lw=0)
         named = bandits[:: -(-bandits.size // _MOST_TICKS)]
         above = panel.secondary_xaxis("top")
-        names = [f"bandit {m}" if bandits.size <= 6 else str(m) for m in named]
+        if bandits.size <= 6:
+            names = [f"bandit {m}" for m in named]
+        else:  # no room for the word at every tick
+            names = [str(m) for m in named]
+            above.set_xlabel("bandit")
         above.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=current().sizes["note"])
-        above.set_xlabel("" if bandits.size <= 6 else "bandit")
         above.tick_params(length=0)
         above.spines["top"].set_visible(False)
     return x

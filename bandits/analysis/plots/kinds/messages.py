@@ -81,11 +81,13 @@ def _draw(
     labels = chosen.colour_order
     messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
     uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
-    names = {
-        facts.agent: f"{facts.agent} ({why})" if (why := uncounted[facts.cell]) else facts.agent for facts in cells
-    }
+    names = {}
+    for facts in cells:
+        reason = uncounted[facts.cell]
+        names[facts.agent] = f"{facts.agent} ({reason})" if reason else facts.agent
     grid = Grid.of(list(by_environment(cells)), names.values())
-    most, farthest = 0, 1.0
+    most = 0  # replications of any cell
+    farthest = 1.0  # cost of any agent
     for facts in cells:
         regret = sample(opened, facts, band, "regret", at)
         if not len(regret):
