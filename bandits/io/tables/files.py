@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter, in_one_line
+from ..store.driver_files import read_on_driver
 from .columns import cleaned, is_number, is_words, with_plain_types
 from .formats import Raw, raw_table, unpacked
 from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
@@ -43,8 +44,13 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return {**parameters, "data": data, "digest": digest_of(content_of(str(data)))}
 
 
+@read_on_driver
 def content_of(path: str) -> bytes:
-    """The bytes of a file, or of a frame that was kept under this name; BadParameter if they cannot be read."""
+    """Read a file, or a frame that was kept under this name. On a cluster, it is that of the driver.
+
+    Raises:
+        BadParameter: It cannot be read.
+    """
     file = Path(path).expanduser()
     if path_in_cache(path).is_file() and not file.exists():
         file = path_in_cache(path)

@@ -1,0 +1,103 @@
+"""Input files on a cluster: a worker reads the files of the driver, not those of its own node.
+
+A function that reads a file is marked with `read_on_driver`. On a cluster, its first call raises `FileNeeded`, which
+ends the task. The driver then makes the call itself, and sends the task again with the bytes. So nothing has to list
+the files of an environment beforehand, and only those travel that are read. Everywhere else the mark has no effect.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import wraps
+from typing import Any, TypeVar, cast
+
+from ...errors import BanditsError
+
+Reader = TypeVar("Reader", bound=Callable[..., bytes | None])
+
+
+@dataclass(frozen=True)
+class FileRequest:
+    """A call of a function that is marked with `read_on_driver`."""
+
+    reader: Callable[..., bytes | None]
+    arguments: tuple[Any, ...]
+    keywords: Mapping[str, Any]
+
+    @property
+    def key(self) -> str:
+        """Hash of the call, the same in every process."""
+        call = self.reader.__module__, self.reader.__qualname__, self.arguments, self.keywords
+        return hashlib.sha256(repr(call).encode()).hexdigest()
+
+    def read(self) -> bytes | None:
+        """Make the call in this process; None if the file cannot be read here."""
+        try:
+            return self.reader(*self.arguments, **self.keywords)
+        except (BanditsError, OSError):
+            return None
+
+
+class FileNeeded(BaseException):
+    """A task cannot go on without a file of the driver.
+
+    It is no `Exception`, so that it passes the handlers which would report a failure, or do without the file.
+    """
+
+    def __init__(self, request: FileRequest) -> None:
+        super().__init__()
+        self.request = request
+
+
+@dataclass(frozen=True)
+class DriverFiles:
+    """The files that a task has got from the driver.
+
+    Attributes:
+        contents: A buffer for each `FileRequest.key`; None where the driver has no such file.
+        may_ask: Whether the task may ask for more. Otherwise it reads other files on its node.
+    """
+
+    contents: Mapping[str, Any]
+    may_ask: bool = True
+
+
+_files: DriverFiles | None = None  # of the running task; None outside of a cluster
+
+
+@contextmanager
+def reading_from(files: DriverFiles | None) -> Iterator[None]:
+    """Let the marked functions read from these files, in all threads; None lets them read the local disk."""
+    global _files
+    before = _files
+    _files = files
+    try:
+        yield
+    finally:
+        _files = before
+
+
+def read_on_driver(reader: Reader) -> Reader:
+    """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's.
+
+    It must be a function of a module, with arguments that are plain data. For a file that it cannot read,
+    it returns None, or raises a `BanditsError` or `OSError`.
+    """
+
+    @wraps(reader)
+    def read(*arguments: Any, **keywords: Any) -> bytes | None:
+        if _files is None:
+            return reader(*arguments, **keywords)
+        request = FileRequest(read, arguments, keywords)
+        key = request.key
+        if key not in _files.contents and _files.may_ask:
+            raise FileNeeded(request)
+        content = _files.contents.get(key)
+        if content is None:  # the node may have it; if not, the reader reports that in its own words
+            return reader(*arguments, **keywords)
+        return bytes(content)
+
+    return cast(Reader, read)
