@@ -1,0 +1,82 @@
+"""Reproducible fits of scikit-learn estimators, wherever the package fits one.
+
+    estimator = seeded_clone(model, seed)
+    with reproducibly(seed):
+        predicted = estimator.fit(x, y).predict(new)
+
+Both steps are needed. The first reaches the parts that have a seed among their parameters, the second those that draw
+from a global generator, such as ``mutual_info_regression``. Neither reaches code that makes its own unseeded generator.
+"""
+
+from __future__ import annotations
+
+import copy
+import random
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, nullcontext
+from typing import Any
+
+import numpy as np
+
+_OTHER_SEED_NAMES = ("random_seed", "seed")  # what other libraries, and users, call ``random_state``
+
+
+def seeded_clone(estimator: Any, seed: int) -> Any:
+    """Return an unfitted copy of an estimator, seeded by `seed_estimator`."""
+    clone = estimator.__sklearn_clone__() if hasattr(estimator, "__sklearn_clone__") else copy.deepcopy(estimator)
+    seed_estimator(clone, seed)
+    return clone
+
+
+def seed_estimator(estimator: Any, seed: int) -> None:
+    """Set every ``random_state`` that is None: also in steps, splitters and the candidates of a search.
+
+    Each part gets another seed, by its position among the sorted parameters. That order is part of logged results.
+    """
+    parameters = estimator.get_params() if hasattr(estimator, "get_params") else {}
+    parts = [estimator, *(parameters[name] for name in sorted(parameters))]
+    for i, part in enumerate(parts):
+        own = part.get_params(deep=False) if _is_estimator(part) else {}
+        for name in ("random_state", *(name for name in _OTHER_SEED_NAMES if name in own)):
+            if getattr(part, name, 0) is None:
+                setattr(part, name, (seed + i) % 2**31)
+    # get_params does not look into grids. They come last, so that steps, which are in lists too, have their seeds.
+    for i, candidate in enumerate(_candidates(parts), start=len(parts)):
+        seed_estimator(candidate, seed + 1009 * i)
+
+
+@contextmanager
+def reproducibly(seed: int) -> Iterator[None]:
+    """Seed the global generators of NumPy and Python, and make joblib run in this thread; restore all afterwards.
+
+    So ``n_jobs`` has no effect. Other processes would have generators of their own, and threads add up the trees of a
+    forest in any order.
+    """
+    joblib = sys.modules.get("joblib")  # scikit-learn has imported it, if the estimator is one of its own
+    of_numpy = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
+    of_python = random.getstate()
+    try:
+        np.random.seed(seed % 2**32)  # noqa: NPY002
+        random.seed(int(seed))
+        with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
+            yield
+    finally:
+        np.random.set_state(of_numpy)  # noqa: NPY002
+        random.setstate(of_python)
+
+
+def _is_estimator(value: Any) -> bool:
+    return hasattr(value, "get_params") and not isinstance(value, type)
+
+
+def _candidates(value: Any, *, in_grid: bool = False) -> Iterator[Any]:
+    """Yield the estimators and splitters that lie in the dictionaries of a value."""
+    if isinstance(value, Mapping):
+        for key in sorted(value, key=str):
+            yield from _candidates(value[key], in_grid=True)
+    elif isinstance(value, list | tuple):
+        for item in value:
+            yield from _candidates(item, in_grid=in_grid)
+    elif in_grid and (_is_estimator(value) or hasattr(value, "get_n_splits")):
+        yield value
