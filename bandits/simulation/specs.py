@@ -50,6 +50,7 @@ class Spec:
             those of today.
         version: Of a declaration that was read from a file, one of the ``former_versions`` of its class. None stands
             for that of today.
+        groups: Groups of an experiment that it belongs to; see `in_group`.
     """
 
     kind: SpecKind
@@ -59,6 +60,7 @@ class Spec:
     changed: Mapping[str, Any] = field(default_factory=dict, compare=False)
     defaults: Mapping[str, Any] | None = field(default=None, compare=False)
     version: int | None = None
+    groups: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         """Replace files and third-party objects by their contents, now, whatever becomes of them.
@@ -164,6 +166,34 @@ class Spec:
             raise BadParameter(f"a title must be one line of text, got {title!r}")
         return dataclasses.replace(self, title=title.strip(), changed={})
 
+    def in_group(self, *groups: str) -> Spec:
+        """Return a copy that belongs to these groups, to give the environments of an experiment their own agents.
+
+        An agent plays the environments that share a group with it. An agent without a group plays every environment,
+        and an environment without one is played by every agent. Groups change no key and no number.
+
+        Raises:
+            BadParameter: No group is given, or one is not a name.
+
+        Example:
+            >>> from bandits import Experiment, agent, environment
+            >>> arms = environment("bernoulli", means=[0.3, 0.6]).named("arms").in_group("plain")
+            >>> users = environment("linear", n_arms=3, n_features=2).named("users").in_group("contextual")
+            >>> agents = [agent("ucb1").in_group("plain"), agent("linucb").in_group("contextual")]
+            >>> study = Experiment(name="two", environments=[arms, users], agents=agents, horizon=100, replications=2)
+            >>> [cell.label for cell in study.cells()]
+            ['ucb1 on arms', 'linucb on users']
+        """
+        if not groups or not all(isinstance(group, str) and group for group in groups):
+            raise BadParameter(f"in_group needs one or more names, as in in_group('a', 'b'), got {list(groups)!r:.80}")
+        return dataclasses.replace(self, groups=groups)
+
+    def meets(self, other: Spec) -> bool:
+        """Whether the groups of an agent and an environment let them play: see `in_group`."""
+        if not self.groups or not other.groups:
+            return True
+        return not set(self.groups).isdisjoint(other.groups)
+
     def with_parameters(self, **changes: Any) -> Spec:
         """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
 
@@ -175,7 +205,7 @@ class Spec:
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         changed = {**self.changed, **changes}
         title = self.title and f"{self.title.removesuffix(f'({inside(self.changed)})')}({inside(changed)})"
-        return Spec(self.kind, self.name, {**kept, **changes}, title, changed, self.defaults, self.version)
+        return dataclasses.replace(self, given={**kept, **changes}, title=title, changed=changed)
 
     def late(self, **arrivals: Any) -> Spec:
         """Return a copy with delayed feedback, as given by these parameters of `Arrivals`.
@@ -233,14 +263,16 @@ class Spec:
         declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
         with suppress(UsageError):  # whoever plays it says what is wrong
             declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
-        optional = {"title": self.title, "version": self.version}
+        optional = {"title": self.title, "version": self.version, "groups": list(self.groups) or None}
         return declared | {name: value for name, value in optional.items() if value is not None}
 
     @staticmethod
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
-        only_known(data, ("name", "parameters", "defaults", "title", "version"), f"{kind} '{data['name']}'")
+        only_known(data, ("name", "parameters", "defaults", "title", "version", "groups"), f"{kind} '{data['name']}'")
         spec = Spec(kind, data["name"], data["parameters"], defaults=data.get("defaults"), version=data.get("version"))
+        if data.get("groups"):
+            spec = spec.in_group(*data["groups"])
         return spec if data.get("title") is None else spec.named(data["title"])
 
 

@@ -59,7 +59,8 @@ def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     distinct: list[Spec] = []
     for spec in specs:
         named = any(target.startswith(f"{spec.name}.") for target in targets)
-        if not (named and _rest(spec, targets) in [_rest(o, targets) for o in distinct if o.name == spec.name]):
+        peers = [other for other in distinct if (other.name, other.groups) == (spec.name, spec.groups)]
+        if not (named and _rest(spec, targets) in [_rest(other, targets) for other in peers]):
             distinct.append(spec)
     return distinct
 
@@ -69,7 +70,9 @@ def _rest(spec: Spec, targets: Sequence[str]) -> dict[str, Any]:
 
 
 def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
-    """Whether a pair has, of the parameters that change together in each joint sweep, the values of one row."""
+    """Whether a pair is to play: its groups allow it, and it has the values of one row of each joint sweep."""
+    if not agent.meets(environment):
+        return False
     specs = {environment.name: environment, agent.name: agent}
     values = {f"{name}.{part}": written(value) for name, spec in specs.items() for part, value in spec.given.items()}
 
