@@ -54,7 +54,11 @@ class Gamma(Distributions):
     def __init__(self, means: FloatArray, shape: float) -> None:
         self.means = means
         self._shape = shape
-        self.family, self.parameter = ("exponential", None) if shape == 1.0 else ("gamma", shape)
+        if shape == 1.0:
+            self.family = "exponential"
+        else:
+            self.family = "gamma"
+            self.parameter = shape
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         if self._shape == 1.0:
@@ -144,6 +148,25 @@ class Poisson(_Finite):
         return self.means * _excess(self.means[best], self.means)
 
 
+_TAILS = np.array([0.5, 1e-2, 1e-4])  # probabilities; further out, numerical quantiles become slow and inexact
+
+
+def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
+    """Whether a stated mean agrees with Markov's inequality, ``mean - low >= p (quantile(1 - p) - low)``.
+
+    Some formulas of SciPy return a number where the mean is infinite, such as that of the Frechet distribution.
+    """
+    if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
+        return True
+    if math.isfinite(low):
+        distance = mean - low
+        tails = quantile(1.0 - _TAILS) - low
+    else:
+        distance = high - mean
+        tails = high - quantile(_TAILS)
+    return not (distance < 0.999 * _TAILS * tails)[np.isfinite(tails)].any()  # the margin is for rounding
+
+
 class Quantiles(Distributions):
     """Distributions of `scipy.stats`, drawn by their quantile functions. The last bits are SciPy's."""
 
@@ -161,6 +184,11 @@ class Quantiles(Distributions):
             if not np.isfinite(mean):
                 raise ValueError(
                     f"distributions[{k}] has the mean {mean}, so regret is undefined: check its parameters"
+                )
+            if not _obeys_markov(float(mean), self._quantiles[k], *one.support()):
+                raise ValueError(
+                    f"distributions[{k}] has no finite mean, so regret is undefined: its quantiles contradict the "
+                    f"{mean:.3g} that SciPy gives. Choose parameters with a lighter tail"
                 )
         self.means = np.array([one.mean() for one in distributions], dtype=np.float64)
         lows, highs = zip(*(one.support() for one in distributions), strict=True)

@@ -112,6 +112,8 @@ def test_columns_are_sampled_without_their_empty_cells(tmp_path):
         ({"family": "pareto", "means": [2], "shape": 1}, "the mean is infinite"),
         ({"family": "truncated_gaussian", "means": [1], "interval": [1, 0]}, "the lower one first"),
         ({"distributions": ["cauchy"]}, "regret is undefined"),
+        ({"distributions": ["invweibull(c=0.8)"]}, "has no finite mean"),  # SciPy says -4.9
+        ({"distributions": ["invweibull(c=0.4)"]}, "has no finite mean"),  # and here 2.4
         ({"distributions": ["gama(a=1)"]}, "Did you mean .*gamma"),
         ({"distributions": ["gamma(shape=1)"]}, "gamma takes the numbers a, loc, scale"),
         ({"distributions": [stats.norm([0, 1])]}, "one univariate distribution"),
@@ -123,3 +125,8 @@ def test_columns_are_sampled_without_their_empty_cells(tmp_path):
 def test_bad_parameters_get_one_line(parameters: dict, message: str):
     with pytest.raises(BadParameter, match=message):
         environment("arms", **parameters).build(Streams())
+
+
+@pytest.mark.parametrize("heavy", [stats.invweibull(1.1), stats.lognorm(7), stats.zipf(2.1), stats.weibull_max(0.2)])
+def test_a_heavy_tail_with_a_mean_is_an_arm(heavy):
+    assert environment("arms", distributions=[heavy]).build(Streams()).means.ravel() == [heavy.mean()]
