@@ -33,7 +33,8 @@ def greedy(epsilon: float) -> Spec:
 def optimistic(initial: float, epsilon: float = 0.0) -> Spec:
     """Estimates that start at ``initial``, with the constant step size 0.1."""
     spec = agent("epsilon_greedy", epsilon=epsilon, initial=initial, step_size=0.1)
-    return spec.named(f"{'optimistic' if initial else 'realistic'}, Q1 = {initial:g}, epsilon = {epsilon:g}")
+    start = "optimistic" if initial else "realistic"
+    return spec.named(f"{start}, Q1 = {initial:g}, epsilon = {epsilon:g}")
 
 
 def ucb(c: float) -> Spec:
@@ -44,7 +45,8 @@ def ucb(c: float) -> Spec:
 def gradient(rate: float, baseline: bool = True) -> Spec:
     """The gradient bandit."""
     spec = agent("gradient_bandit", rate=rate, baseline=baseline)
-    return spec.named(f"gradient, alpha = {rate:g}{'' if baseline else ', no baseline'}")
+    label = f"gradient, alpha = {rate:g}"
+    return spec.named(label if baseline else f"{label}, no baseline")
 
 
 CURVES = {  # by figure: its environment, the column of each panel, and its agents

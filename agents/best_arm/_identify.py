@@ -41,7 +41,9 @@ def practical_evidence(samples: float, delta: float) -> float:
 
 def evidence_needed(threshold: Threshold, t: int, n_arms: int, delta: float) -> float:
     """Evidence with which an agent stops after t samples."""
-    return log(2.0 * t * max(n_arms - 1, 1) / delta) if threshold == "proved" else practical_evidence(float(t), delta)
+    if threshold == "proved":
+        return log(2.0 * t * max(n_arms - 1, 1) / delta)
+    return practical_evidence(float(t), delta)
 
 
 @inline

@@ -105,7 +105,7 @@ def choose_pair_by_bounds(
     mean: FloatArray, pulls: FloatArray, delta: float, practical: bool, sd: float, lower: FloatArray, upper: FloatArray,
     epsilon: float, action: IntArray, pair: IntArray, answer: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """The same with the bounds of each arm: the proved ones change where it is played, the others with every sample."""
+    """Choose the pair from each arm's bounds: proved ones change where it is played, the others with every sample."""
     factor = math.pi**2 / 6.0 * mean.shape[0] / delta
     for b in range(answer.size):
         if not practical:

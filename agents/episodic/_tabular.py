@@ -32,7 +32,7 @@ def states_of(problem: Problem) -> tuple[int, int]:
 
 @kernel
 def find_state(context: FloatArray, state: IntArray) -> None:
-    """Where the single 1 stands: context (S, B), state (B,)."""
+    """Decode a one-hot context (S, B) into the state (B,)."""
     for s in range(context.shape[0]):
         for b in range(state.size):
             state[b] = s if context[s, b] == 1.0 else state[b]

@@ -94,7 +94,9 @@ class PreferencePSRL:
             for i in (0, 1):
                 self._plan(t, i)
         if h == self._ends:
-            return np.where(self._asks(t), min(1, self._n_arms - 1), 0)  # of one action there is nothing to learn
+            return np.where(
+                self._is_worth_asking(t), min(1, self._n_arms - 1), 0
+            )  # of one action there is nothing to learn
         first, second = (self._policy[i, h, self._states[i], self._lane] for i in (0, 1))
         action: IntArray = first * self._n_arms + second
         return action
@@ -104,7 +106,7 @@ class PreferencePSRL:
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """The same in replications that ``seen`` marks."""
+        """Learn only in the replications that ``seen`` marks."""
         h = (t - 1) % (self._ends + 1)
         if h > 0:
             for state, (before, done) in zip(self._states, self._before, strict=True):
@@ -140,7 +142,7 @@ class PreferencePSRL:
             worth = rewards + (shares * value).sum(axis=2)
             self._policy[i, h], value = worth.argmax(axis=1), worth.max(axis=1)
 
-    def _asks(self, t: int) -> Any:
+    def _is_worth_asking(self, t: int) -> Any:
         """Whether it is worth asking, (B,)."""
         x = self.visits[0] - self.visits[1]
         spread = (x * np.linalg.solve(self.precision, x.T[:, :, None])[:, :, 0].T).sum(axis=0)

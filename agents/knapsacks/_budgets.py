@@ -51,7 +51,7 @@ class BudgetPolicy:
 
     @property
     def left(self) -> FloatArray:
-        """What is left of each budget, (D, B)."""
+        """The remaining budget of each resource, (D, B)."""
         left: FloatArray = self._budgets - self.cost.sum(axis=1)
         return left
 

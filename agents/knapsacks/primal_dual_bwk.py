@@ -57,7 +57,7 @@ class PrimalDualBwK(BudgetPolicy):
         self.spent = np.zeros((len(self.left) + 1, streams.size))
 
     def _costs(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """What arms can pay, (K - 1, B), and what they cost at least: resources and time, (D + 1, K - 1, B)."""
+        """Upper bounds on rewards, (K - 1, B), and lower bounds on costs: resources and time, (D + 1, K - 1, B)."""
         most, least = self._optimistic(t, self.c)
         return most, np.concatenate([least * self._unit, np.full((1, *most.shape), self._rate)])
 

@@ -51,7 +51,9 @@ def family_of(problem: Problem) -> ExponentialFamily | None:
     if name in ("poisson", "exponential") and parameter is None:
         return ExponentialFamily(0.0 if name == "poisson" else 1.0)
     if name in ("gamma", "pareto") and parameter is not None and 0.0 < parameter < math.inf:
-        return ExponentialFamily(float(parameter)) if name == "gamma" else ExponentialFamily(1.0, float(parameter))
+        if name == "gamma":
+            return ExponentialFamily(float(parameter))
+        return ExponentialFamily(1.0, float(parameter))
     raise BadParameter(
         "the problem's family must be poisson or exponential, or gamma or pareto with a positive family_parameter, got "
         f"{name!r} with {parameter}"

@@ -158,7 +158,7 @@ class FormulaPolicy(IndexPolicy):
 
     @property
     def _record(self) -> Record:
-        """What is known of the arms; the means stand in for what the formula does not ask for."""
+        """The statistics of the arms; the means stand in for those that the formula does not ask for."""
         return self.mean, self.pulls, getattr(self, "variance", self.mean), getattr(self, "square_sum", self.mean)
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -207,7 +207,7 @@ def _agent(formula: Formula, unplayed: bool, unit_interval: bool) -> type[Formul
 
 
 def _by_position(formula: Formula) -> Formula:
-    """The same function without its ``*``: numba 0.61 gives parameters behind one the values of others."""
+    """Copy a formula without its ``*``: numba 0.61 gives parameters behind one the values of others."""
     code = formula.__code__
     code = code.replace(co_argcount=code.co_argcount + code.co_kwonlyargcount, co_kwonlyargcount=0)
     return FunctionType(code, formula.__globals__, closure=formula.__closure__)

@@ -49,7 +49,7 @@ def expected(c: float) -> float:
 
 @inline
 def rise(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> float:
-    """How much the largest of ``a + b Z`` exceeds that of ``a`` on average; keep and start are scratch, all (K,).
+    """Expected improvement ``E max(a + b Z) - max(a)``; keep and start are scratch, all (K,).
 
     It sorts a and b by slope.
     """

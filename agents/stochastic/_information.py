@@ -58,7 +58,7 @@ def fill_density(
 
 @inline
 def reach(mean: float, width: float, wins: float, losses: float) -> float:
-    """How far from its mean a posterior goes; a Beta distribution near 0 or 1 has an exponential tail."""
+    """Distance from a posterior's mean to the end of its tail, which is exponential for a Beta near 0 or 1."""
     tail = 0.5 * REACH * REACH / (wins + losses) if wins > 0.0 else 1e-12 * (1.0 + abs(mean))
     return REACH * width + tail
 

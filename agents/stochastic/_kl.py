@@ -116,7 +116,7 @@ class Evidence:
         self._log_rest = np.empty(size)
 
     def statistic(self, reward: FloatArray) -> FloatArray:
-        """What the means average: the sufficient statistic of rewards (n,)."""
+        """The sufficient statistic of rewards (n,), which the empirical means average."""
         return reward if self._family is None else self._family.statistic(reward)
 
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:

@@ -30,7 +30,7 @@ __all__ = [
 
 @inline
 def stirling_rest(x: float) -> float:
-    """What Stirling's formula ``(x - 1/2) log x - x + log(2 pi) / 2`` lacks of log Gamma(x), for x >= 1.
+    """Remainder of Stirling's formula: ``log Gamma(x) - ((x - 1/2) log x - x + log(2 pi) / 2)``, for x >= 1.
 
     A series, where x is small at x + 8.
     """

@@ -31,7 +31,7 @@ __all__ = [
 
 def unsuitable(problem: Problem, needs: str, remedy: str = "") -> UnsupportedProblem:
     """The refusal of rewards that are not what an agent needs, with a remedy of its own, and agents that suit them."""
-    return UnsupportedProblem(f"needs {needs}, got {_rewards(problem)}: {_ways(problem, remedy)}")
+    return UnsupportedProblem(f"needs {needs}, got {_rewards(problem)}: {_advice(problem, remedy)}")
 
 
 def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
@@ -39,7 +39,7 @@ def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass s
     if problem.noise_sd is None and problem.reward_range is None:
         warnings.warn(
             f"{type(agent).__name__} assumes that rewards have the scale 1, got {_rewards(problem)}, and may explore "
-            f"far too little or too much: {_ways(problem, remedy)}",
+            f"far too little or too much: {_advice(problem, remedy)}",
             stacklevel=1,
         )
 
@@ -63,7 +63,9 @@ def need_unit_interval(problem: Problem) -> None:
     """
     low, high = reward_interval(problem)
     if low < 0.0 or high > 1.0:
-        raise UnsupportedProblem(f"needs rewards in [0, 1], got [{low:g}, {high:g}]: {_ways(problem, 'rescale them')}")
+        raise UnsupportedProblem(
+            f"needs rewards in [0, 1], got [{low:g}, {high:g}]: {_advice(problem, 'rescale them')}"
+        )
 
 
 def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
@@ -76,9 +78,8 @@ def noise_or_unit_interval(problem: Problem) -> FloatArray | None:
         return problem.noise_sd
     if problem.reward_range == (0.0, 1.0):
         return None
-    raise unsuitable(
-        problem, "rewards in [0, 1] or Gaussian rewards of known noise", "rescale them" if problem.reward_range else ""
-    )
+    remedy = "rescale them" if problem.reward_range else ""
+    raise unsuitable(problem, "rewards in [0, 1] or Gaussian rewards of known noise", remedy)
 
 
 def reward_scale(problem: Problem, scale: float | None, agent: object = None) -> FloatArray:
@@ -190,11 +191,13 @@ def _rewards(problem: Problem) -> str:
     if problem.reward_range is not None:
         return "rewards in [{:g}, {:g}]".format(*problem.reward_range)
     if problem.family is not None:
-        return f"{problem.family.title() if problem.family in ('poisson', 'pareto') else problem.family} rewards"
+        is_proper_name = problem.family in ("poisson", "pareto")
+        family = problem.family.title() if is_proper_name else problem.family
+        return f"{family} rewards"
     return "rewards of unknown range" if problem.noise_sd is None else "Gaussian rewards"
 
 
-def _ways(problem: Problem, remedy: str) -> str:
+def _advice(problem: Problem, remedy: str) -> str:
     """The remedy, if any, or else other agents; those ignore contexts, so there they are the last resort."""
     if remedy and problem.context is not None:
         return remedy

@@ -188,7 +188,7 @@ def try_candidates(
 
 @kernel
 def keep_largest(pairs: IntArray, n_pairs: int, sample: FloatArray, action: IntArray, best: FloatArray) -> None:
-    """Where a pair's sample beats the best of its lane, its arm takes over."""
+    """Make a pair's arm the action of its lane if its sample beats the best one so far."""
     for i in range(n_pairs):
         lane = pairs[0, i]
         if sample[0, i] > best[lane]:

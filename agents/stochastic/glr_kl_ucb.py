@@ -275,7 +275,7 @@ class GLRKLUCB(IndexPolicy):
 
 
 class _Version1(GLRKLUCB):
-    """As in release 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
+    """GLR-klUCB of 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
 
     def __init__(
         self, problem: Problem, streams: Streams, *, changes: int = 1, delta: float | None = None,

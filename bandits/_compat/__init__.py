@@ -30,7 +30,7 @@ def install() -> None:
 
 
 def located(address: str) -> Any:
-    """What stands at ``module:name`` or ``module:Class.name``. A module that begins with a dot is one of adapters."""
+    """The object at ``module:name`` or ``module:Class.name``. A module that begins with a dot is one of adapters."""
     module, _, path = address.partition(":")
     home = import_module(module, __name__) if module.startswith(".") else import_module(f"bandits.{module}")
     return reduce(getattr, path.split("."), home)
@@ -99,7 +99,7 @@ def _add_names(module: ModuleType, short: str) -> None:
 
 
 def _with_former_calls(function: Callable[..., Any], former: FormerCall) -> Any:
-    """The same function. Only a call that does not fit it is read as one of version 0.1.0."""
+    """Wrap a function, so that a call that does not fit its signature is read as one of version 0.1.0."""
     how, position, types = former if isinstance(former, tuple) else (former, sys.maxsize, "")
 
     @wraps(function)

@@ -50,7 +50,7 @@ def _signature(positional: str, keywords: Sequence[str] = ()) -> Signature:
 
 
 def _with_agents(given: dict[str, Any]) -> dict[str, Any]:
-    """The same arguments with ``agents`` as a list, in place of a text or of ``only`` and ``agent``."""
+    """Rewrite arguments to have ``agents`` as a list, in place of a text or of ``only`` and ``agent``."""
     lists = given.pop("agents", None) or []
     lists = [
         *([lists] if isinstance(lists, str) else lists),

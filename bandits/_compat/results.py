@@ -22,7 +22,7 @@ def as_text(table: Any) -> str:
 
 
 def _facts(cell: str) -> SimpleNamespace:
-    """What a reader must know of a cell with one seed and a full log."""
+    """The metadata that a reader needs of a cell with one seed and a full log."""
     source = SimpleNamespace(cell=cell, offset=0)
     labels = {"agent": f"cell {cell}", "environment": "its environment"}
     return SimpleNamespace(cell=cell, sources=[source], block=1, checkpoints=None, n_learners=None, **labels)

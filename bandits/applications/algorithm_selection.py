@@ -61,12 +61,12 @@ class Situation:
 
     @property
     def algorithms(self) -> list[Spec]:
-        """What is tried by default."""
+        """The algorithms that are compared by default."""
         plays_best = self.arms == 2 and self.visitors <= _PLANNED and not self.late and self.batch_every == 1
         return [*([agent("bayes_optimal")] if plays_best else []), *ALGORITHMS]
 
     def experiment(self, agents: Sequence[Spec] | None, replications: int, seed: int) -> Experiment:
-        """These agents, or else `algorithms`, on so many random problems."""
+        """The experiment that plays these agents, or else `algorithms`, on random instances."""
         agents = agents or self.algorithms
         if stops := [spec.label for spec in agents if spec.gives_answers]:
             raise BadParameter(
@@ -87,7 +87,7 @@ class Situation:
         )
 
     def ranking(self, log: Log) -> dict[str, Any]:
-        """How the algorithms did in the log of `experiment`: what ``bandits choose --json`` prints."""
+        """Rank the algorithms by the log of `experiment`, as ``bandits choose --json`` prints it."""
         return {
             "arms": self.arms,
             "rates": list(self.rates),
@@ -99,7 +99,7 @@ class Situation:
 
 
 def _losses(log: Log) -> list[dict[str, Any]]:
-    """What each algorithm loses per 1,000 visitors, the best first."""
+    """The regret of each algorithm per 1,000 visitors, the best first."""
     rows = []
     for facts, (_, summary) in zip(log.cells, log.summary().iterrows(), strict=True):
         unit = 1000 / facts.horizon
@@ -134,7 +134,7 @@ def ranking_parts(ranking: Mapping[str, Any]) -> Parts:
 
 
 def verdict(ranking: Mapping[str, Any]) -> str:
-    """Which algorithm loses least, and which may be as good."""
+    """A sentence that names the algorithm with the least regret, and those not significantly worse."""
     best, *others = (row["algorithm"] for row in ranking["algorithms"])
     if not others:
         return f"{best} loses {ranking['algorithms'][0]['lost']:.2f} clicks per 1,000 visitors."

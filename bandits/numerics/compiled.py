@@ -41,7 +41,7 @@ class Compiled(partial[Any]):
 
     @cached_property
     def machine_code(self) -> Any:
-        """What ``numba.njit`` returns: it compiles for each new combination of types, or finds that on disk."""
+        """The dispatcher of ``numba.njit``: it compiles for each new combination of types, or finds that on disk."""
         compiled = self._dispatcher(
             forceinline=False
         )  # else its code would be made twice: once more inside the wrapper
@@ -50,8 +50,10 @@ class Compiled(partial[Any]):
 
     @cached_property
     def _for_kernels(self) -> Any:
-        """The same for compiled callers. For a small function, the wrapper that Python needs takes most of the time."""
-        return self._dispatcher(no_cpython_wrapper=True) if self.options["forceinline"] else self.machine_code
+        """The dispatcher for compiled callers. Python's wrapper takes most of a small function's time to compile."""
+        if self.options["forceinline"]:
+            return self._dispatcher(no_cpython_wrapper=True)
+        return self.machine_code
 
     def _dispatcher(self, **options: Any) -> Any:
         from numba import config, njit
@@ -76,7 +78,7 @@ class Compiled(partial[Any]):
 
     @property
     def _numba_type_(self) -> Any:
-        """How numba sees it in a user's own ``njit`` function that is compiled before any kernel."""
+        """The type that numba sees in a user's own ``njit`` function that is compiled before any kernel."""
         return self._for_kernels._numba_type_
 
     def __reduce__(self) -> str | tuple[Any, ...]:

@@ -49,7 +49,7 @@ class _Unknown(Exception):
 
 
 def cache_folder() -> Path:
-    """Where compiled kernels are kept: ``bandits/kernels`` in the user's cache, or in ``NUMBA_CACHE_DIR``."""
+    """The folder of compiled kernels: ``bandits/kernels`` in the user's cache, or in ``NUMBA_CACHE_DIR``."""
     base = numba.config.CACHE_DIR or os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     return Path(base) / "bandits" / "kernels"
 

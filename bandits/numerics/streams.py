@@ -94,7 +94,7 @@ def _fill_normal_table(out: FloatArray, key: Key, t: int) -> None:
 
 @kernel
 def _fill_long_normal_table(out: FloatArray, key: Key, t: int) -> None:
-    """The same numbers, vectorised over the slots: for many slots of few lanes."""
+    """Fill the table of `_fill_normal_table`, vectorised over the slots: for many slots of few lanes."""
     pairs = np.empty((2, (out.shape[0] + 1) // 2))
     for b in range(out.shape[1]):
         for j in range(pairs.shape[1]):
@@ -140,7 +140,9 @@ def _fill_permutations(out: IntArray, key: Key, t: int) -> None:
 
 
 @kernel
-def _each_its_own(first: FloatArray, key: Key, t: int, lanes: IntArray, seen: IntArray, out: FloatArray) -> None:
+def _fill_uniforms_of_lanes(
+    first: FloatArray, key: Key, t: int, lanes: IntArray, seen: IntArray, out: FloatArray
+) -> None:
     """Uniform numbers for ``lanes`` (n,): the first of a lane from ``first`` (B,); seen (B,), of zeros, counts them."""
     for i in range(lanes.size):
         b = lanes[i]
@@ -210,7 +212,10 @@ class Stream:
     def normals(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
         """N standard normals per replication: shape (n, B), written into ``out`` if given."""
         out = self._empty(t, n, out)
-        (_fill_long_normal_table if self.size < FEW_LANES and n >= _LONG else _fill_normal_table)(out, self.key, t)
+        if self.size < FEW_LANES and n >= _LONG:
+            _fill_long_normal_table(out, self.key, t)
+        else:
+            _fill_normal_table(out, self.key, t)
         return out
 
     def exponential(self, t: int) -> FloatArray:
@@ -257,7 +262,7 @@ class Stream:
         if lanes is not None:
             first = uniform
             uniform = np.empty(size)
-            _each_its_own(first, self.key, t, lanes, np.zeros(self.size, dtype=np.int64), uniform)
+            _fill_uniforms_of_lanes(first, self.key, t, lanes, np.zeros(self.size, dtype=np.int64), uniform)
         return (uniform < p).astype(np.int64)
 
     def integers(self, t: int, n: int) -> IntArray:
@@ -363,7 +368,7 @@ class Streams:
             setattr(self, name, Stream(seed, first, number, size))
 
     def for_agent(self) -> Streams:
-        """The same streams without those of the environment: an agent that draws its noise knows the reward."""
+        """The streams that an agent gets. The environment's are left out: their noise would give away the reward."""
         mine = copy.copy(self)
         for name in STREAM_NUMBERS.keys() - {"agent", "ties"}:
             setattr(mine, name, _Withheld(name))

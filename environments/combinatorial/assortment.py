@@ -65,24 +65,24 @@ class Assortment(Lists):
         self._prices = worth
         self._noise = streams.reward
         self._best = best_assortment(self._attraction, worth, n_places)
-        self._most = self._brings(self._best, self._chances(self._best))
+        self._most = self._revenue(self._best, self._purchase_probabilities(self._best))
         self.problem = Problem(n_arms=len(values), n_places=n_places, prices=worth, reward_range=(0.0, 1.0))
 
-    def _chances(self, action: IntArray) -> FloatArray:
+    def _purchase_probabilities(self, action: IntArray) -> FloatArray:
         """Probability that a visitor buys each article of a list (M, B); 0 at empty places."""
         offered = at_places(self._attraction, action)
         chances: FloatArray = offered / (1.0 + offered.sum(axis=0))
         return chances
 
-    def _brings(self, action: IntArray, sold: FloatArray) -> FloatArray:
-        """What the articles of a list bring together if each is sold so often: (M, B) both to (B,)."""
+    def _revenue(self, action: IntArray, sold: FloatArray) -> FloatArray:
+        """Revenue of an assortment, (B,), from its articles and their sales, both (M, B)."""
         total: FloatArray = (self._prices[action] * sold).sum(axis=0)  # the price at an empty place counts 0 times
         return total
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a list (M, B): the reward is the price of what was bought, and ``observations`` has a 1 there."""
-        chance = self._chances(action)
+        chance = self._purchase_probabilities(action)
         up_to = np.cumsum(chance, axis=0)
         draw = self._noise.uniform(t)
         bought = ((draw < up_to) & (draw >= up_to - chance)).astype(np.float64)
-        return self._feedback(action, self._brings(action, chance), self._brings(action, bought), bought)
+        return self._feedback(action, self._revenue(action, chance), self._revenue(action, bought), bought)

@@ -60,7 +60,12 @@ class SeveralArms(Lists):
                 "[[0, 1], [2]])."
             )
         allowed = None if lists is None else lists_of(lists, len(self.means))
-        places = n_places if n_places is not None else allowed.shape[1] if allowed is not None else 0
+        if n_places is not None:
+            places = n_places
+        elif allowed is not None:
+            places = allowed.shape[1]
+        else:
+            places = 0
         within("n_places", places, 1, len(self.means), "a slate cannot repeat an arm")
         self.problem = Problem(n_arms=len(self.means), n_places=places, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)

@@ -55,7 +55,7 @@ def condorcet_winner(wins: FloatArray) -> IntArray:
 
 
 def information(wins: FloatArray) -> FloatArray:
-    """What a lost duel tells against an option, ``kl(P[i, j], 1/2)``; 0 where it is no worse than the other: (K, K)."""
+    """Evidence of a lost duel against an option, ``kl(P[i, j], 1/2)``; 0 unless it is the worse one: (K, K)."""
     with np.errstate(divide="ignore", invalid="ignore"):
         lost = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
         won = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)

@@ -121,7 +121,7 @@ class Budget(BaseEnvironment):
 def _declared(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
-    """How often each arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
+    """Probabilities that an arm pays, (K, 1), and that it spends a unit of each of n resources, (D, K, 1)."""
     pays = probabilities(vector("means", means)[:, None])
     if costs is None:
         if n > 1:

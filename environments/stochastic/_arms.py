@@ -87,7 +87,8 @@ def _drawn(stream: Stream, n_arms: int, priors: dict[str, Prior], prior: str) ->
             raise ValueError
     except ValueError:
         takes = f"takes {len(usual)} numbers, such as {law}:{','.join(f'{one:g}' for one in usual)}"
-        raise ValueError(f"prior {law} {takes if usual else 'takes no numbers'}, got '{prior}'") from None
+        expected = takes if usual else "takes no numbers"
+        raise ValueError(f"prior {law} {expected}, got '{prior}'") from None
     return draw(stream, n_arms, *given)
 
 
@@ -225,7 +226,7 @@ class Arms:
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """How far the mean of an arm lies below the best of round t, for an arm of each replication: (B,)."""
+        """The gap of each replication's arm to the best mean of round t, (B,)."""
         gaps: FloatArray = self.gaps[action, np.arange(action.size) if self.gaps.shape[1] > 1 else 0]
         return gaps
 

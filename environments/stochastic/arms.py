@@ -64,7 +64,7 @@ class _Stationary(BaseEnvironment):
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """How far the mean of each replication's arm lies below the best, (B,)."""
+        """The gap of each replication's arm to the best mean, (B,)."""
         return self._gaps[action]
 
     def bound(self) -> Bound | None:
@@ -135,7 +135,8 @@ class AnyArms(_Stationary):
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Write frozen distributions as text, and fill in the digest of ``data``."""
         if isinstance(given := parameters.get("distributions"), list | tuple):
-            parameters = {**parameters, "distributions": [one if isinstance(one, str) else _text(one) for one in given]}
+            texts = [one if isinstance(one, str) else _text(one) for one in given]
+            parameters = {**parameters, "distributions": texts}
         return with_digest(parameters)
 
 

@@ -89,7 +89,7 @@ class AttentionRegression:
         batch.log(self.steps, "unexplained", error / new.target.var(1, unbiased=False))
 
     def _source(self, batch: Batch) -> Callable[[Noise, int, bool], Context]:
-        """What draws so many contexts, whose queries are new patients or not."""
+        """A function that draws contexts, whose queries are new patients or not."""
         import torch
 
         from bandits.neural.methods.attention.contexts import draw_contexts

@@ -85,7 +85,7 @@ class EditMnist(Edit):
 
     @property
     def headline(self) -> tuple[str, ...]:
-        """What reports begin with."""
+        """The metrics that reports begin with."""
         return ("latent_error",) if self.edit == "round trip" else ("edit_score",)
 
     @property

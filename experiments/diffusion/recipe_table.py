@@ -27,7 +27,7 @@ def _check(recipe: str, settings: Mapping[str, Any]) -> None:
 
 
 def _codec(settings: Mapping[str, Any]) -> list[tuple[str, dict[str, Any]]]:
-    """What makes the latents of those that learn from latents."""
+    """The codec that a recipe needs, if it learns from latents."""
     return [(settings["codec"], {"steps": settings["codec_steps"]})] if "codec" in settings else []
 
 

@@ -81,11 +81,11 @@ class ReferenceMnist(StyleMnist):
 
     @property
     def steering(self) -> str:
-        """How the sampler is steered: a method of `steered`."""
+        """The method of `steered` that guides the sampler."""
         return self._steering
 
     def model(self, *parts: Any) -> PromptedDigits:
-        """What draws, from a flow, its codec, the shape of latents, a schedule and a device."""
+        """The generative model, from a flow, its codec, the shape of latents, a schedule and a device."""
         from bandits.neural.methods.diffusion.styles.painted import PromptedDigits
 
         return PromptedDigits(*parts)

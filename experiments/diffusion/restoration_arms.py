@@ -40,7 +40,9 @@ CURVE_OPERATORS, CURVE_CALLS = ("random", "pool"), (25, 50, 200)  # of stsl: qua
 def _grid(names: tuple[str, ...], *values: tuple[float, ...], eta_d: bool = True) -> list[dict[str, Any]]:
     """Settings, each without and with fresh noise; for a method without ``eta_d`` the settings themselves."""
     settings = [dict(zip(names, setting, strict=True)) for setting in values]
-    return [setting | {"eta_d": noise} for noise in (0.0, 1.0) for setting in settings] if eta_d else settings
+    if not eta_d:
+        return settings
+    return [setting | {"eta_d": noise} for noise in (0.0, 1.0) for setting in settings]
 
 
 PLAIN = _grid(("omega",), (0.3,), (0.8,), (2.0,), (5.0,), (12.0,))

@@ -99,7 +99,7 @@ class Restore:
         batch.keep("restored", self.picture(x))
 
     def picture(self, x: Tensor) -> Tensor:
-        """What is kept of images for the report."""
+        """Convert images to the form that is kept for the report."""
         return x
 
 

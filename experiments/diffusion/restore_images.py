@@ -92,7 +92,7 @@ class RestoreImages(Restore):
         return list(self._networks().values())
 
     def _networks(self) -> dict[str, Training]:
-        """What is trained, by the part that it plays."""
+        """The networks to train, by their roles."""
         images = self.images
         judge = {"judge": Training(self.images.judge)}
         if self.method in CLASSICAL and not on_pixels(self.method):
@@ -137,7 +137,8 @@ class RestoreImages(Restore):
         }
         judge = models.pop("judge")
         noise = batch.noise("sampling", dtype=dtype)
-        schedule = schedule_of(SETTINGS[self.images.pixel if on_pixels(self.method) else self.images.latent])
+        recipe = self.images.pixel if on_pixels(self.method) else self.images.latent
+        schedule = schedule_of(SETTINGS[recipe])
         run = restore(self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
         restored = run.x.clamp(-1, 1)
         self._log(batch, run, restored, operator, truth)

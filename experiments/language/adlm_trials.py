@@ -173,7 +173,9 @@ class LanguageModel:
         with torch.no_grad():
             surprise = judge(self.method, nets, new, batch.noise("test", "masks"))
             written, appeared = write(self.method, nets, self.length, batch.noise("written"))
-        gains = {"gain_from_context": _alone(new) - surprise} if self.data != "own" else {}  # of rare ones, too few
+        gains = (
+            {"gain_from_context": _unigram_entropy(new) - surprise} if self.data != "own" else {}
+        )  # of rare ones, too few
         if (by_pairs := texts.by_pairs(new)) is not None:
             gains["gain_over_pairs"] = by_pairs - surprise
         for name, gain in gains.items():
@@ -202,7 +204,7 @@ class LanguageModel:
         return Pieces(tokens_of(self.text, self.text_digest, self.model, self.weights), self.length, noise)
 
 
-def _alone(texts: Tensor) -> Tensor:
+def _unigram_entropy(texts: Tensor) -> Tensor:
     """Entropy of single tokens in texts (B, N, L): what a model reaches that knows nothing but how often each comes."""
     import torch
 

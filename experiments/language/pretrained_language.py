@@ -90,15 +90,19 @@ class PretrainedLanguage:
                 )
             x = torch.tensor(tokens, device=batch.device)
             with torch.no_grad():
-                surprises.append(_bounded(predict, x, tokenizer.mask_token_id, seed) if masked else _exact(predict, x))
+                if masked:
+                    surprises.append(_nelbo_terms(predict, x, tokenizer.mask_token_id, seed))
+                else:
+                    surprises.append(_exact(predict, x))
         batch.log(0, "surprise_per_character", torch.stack([of_tokens.sum() for of_tokens in surprises]) / self.length)
         batch.log(0, "perplexity", torch.stack([of_tokens.mean().exp() for of_tokens in surprises]))
 
     def _passages(self, batch: Batch) -> list[str]:
-        """What each replication reads."""
+        """The passage of each replication."""
         from bandits.neural.methods.language.texts import manual
 
-        text = " ".join((Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()).split())
+        raw = Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()
+        text = " ".join(raw.split())
         if len(text) < self.length * (max(batch.replications) + 1):
             raise BadParameter(
                 f"the text has {len(text) // self.length} passages of {self.length} characters: use at most as many "
@@ -141,8 +145,8 @@ def _exact(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
     return surprise(predict(x[None])[0, :-1].log_softmax(-1), x).double()
 
 
-def _bounded(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: int) -> Tensor:
-    """What each token of a passage adds to the NELBO, (L,): the mean over several ways to hide tokens."""
+def _nelbo_terms(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: int) -> Tensor:
+    """Each token's term of the NELBO of a passage, (L,): the mean over several ways to hide tokens."""
     import torch
 
     from bandits.neural.methods.language.masked_diffusion import hide, surprise

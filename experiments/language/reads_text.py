@@ -56,7 +56,7 @@ class ReadsText:
 
     @staticmethod
     def _digest(text: str) -> str:
-        """What stands for the text in the key of a cell."""
+        """The hash that stands for the text in the key of a cell."""
         from bandits.neural.methods.language.subjects import digest_of_text
 
         return digest_of_text(text)

@@ -182,7 +182,7 @@ class MetaLoraText(ReadsText):
         from bandits.neural.methods.peft.dialogues import draw_speakers
         from bandits.neural.methods.peft.reader_tasks import Likes, draw_readers
 
-        if self._speaks():
+        if self._has_dialogues():
             return draw_speakers(batch.noise("readers"), subjects, self._sizes(max(map(len, subjects))))
         learn, *asked = split(subjects, batch.noise("passages"))
         choose, judge = (draw(passages, _ASKED, batch.noise("asked"))[0] for passages in asked)
@@ -191,10 +191,10 @@ class MetaLoraText(ReadsText):
         return [Likes(mark, learn, ask) for mark, ask in zip(marks, (choose, choose, judge), strict=True)]
 
     def _sizes(self, everything: int) -> list[tuple[int, int]]:
-        """How many users there are of each group, and how much each has marked."""
+        """The number of users of each group, and of the passages that each has marked."""
         return [(self.readers, everything), (self.new // 2 or 1, self.marked), (self.new, self.marked)]
 
-    def _speaks(self) -> bool:
+    def _has_dialogues(self) -> bool:
         """Whether the text is dialogues."""
         return bool(self.text) and Path(self.text).is_file()
 
@@ -203,13 +203,15 @@ class MetaLoraText(ReadsText):
         """Dialogues are read in another way than up to 0.2.0, so their cells must have other keys."""
         from bandits.neural.methods.language.subjects import digest_of, digest_of_text
 
-        return digest_of(f"by speaker {digest_of_text(text)}") if Path(text).is_file() else digest_of_text(text)
+        if Path(text).is_file():
+            return digest_of(f"by speaker {digest_of_text(text)}")
+        return digest_of_text(text)
 
     def check(self) -> None:
         """Also refuse to continue a run that read its dialogues in the former way."""
         from bandits.neural.methods.language.subjects import digest_of_text
 
-        if self._speaks() and self.text_digest == digest_of_text(self.text):
+        if self._has_dialogues() and self.text_digest == digest_of_text(self.text):
             raise BadParameter(
                 f"this run on {self.text} was begun by a release up to 0.2.0, which split speakers and left out short "
                 "turns: start a new run"
@@ -220,7 +222,7 @@ class MetaLoraText(ReadsText):
         """The passages of each subject, (N, length), or the questions to each speaker, (n, C, length)."""
         from bandits.neural.methods.peft.dialogues import read_questions
 
-        if not self._speaks():
+        if not self._has_dialogues():
             return super()._passages(tokenizer)
         count = sum(count for count, _ in self._sizes(0))
         tokens, self._note = read_questions(self.text, tokenizer, self.length, count)
@@ -243,11 +245,10 @@ class MetaLoraText(ReadsText):
         return readers.transformer()
 
     def _accuracy(self, transformer: Any, new: Group, rate: float) -> float:
-        """How well new users are known after learning from what they have marked."""
+        """Accuracy on new users, after fine-tuning on what they have marked."""
         from bandits.neural.methods.peft.readers import Readers
 
         readers = Readers(transformer, len(new), METHODS[self.method][1], self.rank, self.precision)
-        readers.fit(
-            new.draw, steps=self.steps, lr=rate, head_lr=None if self.method == "last_layer" else self.head_rate
-        )
+        head_rate = None if self.method == "last_layer" else self.head_rate
+        readers.fit(new.draw, steps=self.steps, lr=rate, head_lr=head_rate)
         return new.known(readers)

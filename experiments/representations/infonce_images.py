@@ -89,7 +89,7 @@ class InfoNCEImages:
         batch.log(self.steps, "agreement", agreement_with(labels, self._embedded(x, batch)))
 
     def _embedded(self, x: Tensor, batch: Batch) -> Tensor:
-        """What is clustered, (B, N, size)."""
+        """The embeddings that are clustered, (B, N, size)."""
         import torch
 
         flat = x.flatten(1)

@@ -83,7 +83,7 @@ class _OnDigits(ABC):
 
     @property
     def control(self) -> bool:
-        """It never saw what others must forget."""
+        """Whether this is the control, which never saw the forget set."""
         return self.method.name == "oracle"
 
     def run(self, batch: Batch) -> None:
@@ -153,14 +153,14 @@ class _OnDigits(ABC):
     @staticmethod
     @abstractmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """How many classes there are for each question about images of so many classes."""
+        """The number of classes of each of the networks' outputs, for images of so many classes."""
 
     @abstractmethod
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
-        """What is to be kept, and what to be forgotten."""
+        """The retain set and the forget set."""
 
     def _before(self, digits: DrawnDigits, kept: Samples) -> Samples:
-        """What networks learn first, for a third as long."""
+        """The pre-training data, learnt for a third as long."""
         return kept
 
     @abstractmethod
@@ -207,7 +207,7 @@ class UnlearningLabels(_OnDigits):
 
     @staticmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """What is shown, and in which of three colours."""
+        """Two outputs: the class of the image, and which of three colours it has."""
         return classes, 3
 
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
@@ -279,7 +279,7 @@ class UnlearningCollapse(_OnDigits):
 
     @staticmethod
     def questions(classes: int) -> tuple[int, ...]:
-        """What is shown."""
+        """One output: the class of the image."""
         return (classes,)
 
     def _samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
@@ -313,7 +313,7 @@ class UnlearningCollapse(_OnDigits):
 
 
 def _logits(nets: Networks, x: Tensor) -> Tensor:
-    """What networks say of many images (B, N, ...), some of them at a time."""
+    """The networks' logits for many images (B, N, ...), computed in chunks."""
     import torch
 
     return torch.cat([nets(some) for some in x.split(_TESTED, 1)], 1)

@@ -60,7 +60,7 @@ class UnlearningPoison:
 
     @property
     def control(self) -> bool:
-        """It forgets nothing."""
+        """Whether this is the control, which forgets nothing."""
         return self.method.name in ("oracle", "zero")
 
     def run(self, batch: Batch) -> None:

@@ -52,7 +52,7 @@ QUICK: Mapping[str, Mapping[str, Any]] = {  # smaller networks, trained for a sh
 }
 
 
-def _of(method: str) -> list[Spec]:
+def _trials_of_method(method: str) -> list[Spec]:
     """The trials of a method, one for each study."""
     return [
         trial(study, method=method)
@@ -76,8 +76,8 @@ EXPERIMENT = register_experiment(
             *(trial("unlearning_labels", method=method) for method in (*CLASSIFICATION, "oracle")),
             *(trial("unlearning_collapse", method=method) for method in (*CLASSIFICATION, "oracle")),
         ],
-        about=_of("minnorm_og"),
-        against=_of("neg_grad_plus"),
+        about=_trials_of_method("minnorm_og"),
+        against=_trials_of_method("neg_grad_plus"),
         replications=10,
         seed=1,
         keep=0,

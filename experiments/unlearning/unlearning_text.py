@@ -94,7 +94,7 @@ class UnlearningText(ReadsText):
 
     @property
     def control(self) -> bool:
-        """It does nothing, or never saw what others must forget."""
+        """Whether this is a control, which does nothing or never saw the forget set."""
         return self.method in _CONTROLS
 
     def check(self) -> None:
@@ -133,14 +133,16 @@ class UnlearningText(ReadsText):
         return min(self._settings(), key=or_never)
 
     def _settings(self) -> list[dict[str, float]]:
-        """What to choose from; MinNorm-OG simplifies twice, and sees the gradients of eight passages."""
+        """The candidate hyperparameters; MinNorm-OG simplifies twice, and sees the gradients of eight passages."""
         simplify = {"every": max(1, self.steps // 3), "last": 1 / 3, "samples": 8}
         every = candidates(self.method, self.steps, _RATES, **(simplify if self.method == "minnorm_og" else {}))
         apart = (len(every) - 1) / max(1, self.tries - 1)
-        return [every[round(apart * i)] for i in range(self.tries)] if self.tries > 1 else [every[len(every) // 2]]
+        if self.tries > 1:
+            return [every[round(apart * i)] for i in range(self.tries)]
+        return [every[len(every) // 2]]
 
     def _key(self, batch: Batch) -> tuple[Any, ...]:
-        """What the adapters depend on, which all methods share."""
+        """The cache key of the adapters, which all methods share."""
         sizes = (self.kept, self.forgotten, self.training, self.lr, self.rank, self.length)
         return ("unlearning_text", batch.seed, tuple(batch.replications), sizes, self.text_digest, self.weights)
 

@@ -79,7 +79,7 @@ def learn(layers: Networks, draw: Callable[[], Context], *, steps: int, lr: floa
 
 
 def projection_error(M: Tensor, basis: Tensor) -> Tensor:
-    """How far M (B, d, d) is from looking at a subspace only: largest outside over smallest inside, (B,).
+    """Error of M (B, d, d) as a projection on a subspace: largest outside over smallest inside, (B,).
 
     Args:
         M: What was learnt; 1 for M = I.

@@ -39,7 +39,7 @@ def risk(kappa: float, *, d: int, examples: int, lipschitz: float, noise_std: fl
 
 
 def best_kappa(*, d: int, examples: int, lipschitz: float, noise_std: float) -> float:
-    """Where `risk` is least."""
+    """The kappa that minimises `risk`."""
 
     def of_log(log_kappa: float) -> float:
         return risk(math.exp(log_kappa), d=d, examples=examples, lipschitz=lipschitz, noise_std=noise_std)

@@ -79,7 +79,12 @@ def anchored_loss(
     denoising = (surprise(without_mask(logits), x) * weight).sum(-1)
     if gamma == 0:
         return denoising.mean() / x.shape[-1]
-    counted = weight if hidden_only else (weight.amax(-1) if text_weight is None else text_weight)[..., None]
+    if hidden_only:
+        counted = weight
+    elif text_weight is None:
+        counted = weight.amax(-1)[..., None]
+    else:
+        counted = text_weight[..., None]
     anchoring = (surprise(y.log_softmax(-1), x) * counted * anchors).sum(-1)
     return torch.mean(denoising + gamma * anchoring) / x.shape[-1]
 

@@ -33,7 +33,7 @@ class Star:
         return float(_entropy(self._root) + self._root @ _entropy(self._leaves).sum(0))
 
     def draw(self, random: np.random.Generator, count: int) -> IntArray:
-        """So many texts, (count, 5)."""
+        """Draw texts, (count, 5)."""
         root = random.choice(_TOKENS, size=count, p=self._root)
         reached = [leaf[root].cumsum(1) < random.random(count)[:, None] for leaf in self._leaves]
         return np.stack([root, *(np.minimum(level.sum(1), _TOKENS - 1) for level in reached)], axis=1)

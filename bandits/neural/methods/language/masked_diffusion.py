@@ -31,13 +31,13 @@ _NEVER = -1e6  # log-probability of the mask: a text has none
 
 
 def substitute(logits: Tensor, z: Tensor) -> Tensor:
-    """From what a network gives to a denoiser's output: no mask is ever predicted, and what can be seen is certain."""
+    """Turn logits into a denoiser's output: the mask is never predicted, and visible tokens are certain."""
     known = torch.full_like(logits, _NEVER).scatter(-1, z[..., None], 0.0)
     return torch.where((z == logits.shape[-1] - 1)[..., None], without_mask(logits), known)
 
 
 def without_mask(logits: Tensor) -> Tensor:
-    """The same for hidden tokens alone, which is much less to compute where there are many different ones."""
+    """Log-probabilities that exclude the mask: `substitute` for hidden tokens alone, which is much cheaper."""
     words, mask = logits[..., :-1], logits[..., -1:]
     return torch.cat([words, torch.full_like(mask, _NEVER)], dim=-1).log_softmax(-1)
 

@@ -33,6 +33,6 @@ def tokens_of(text: str, text_digest: str, model: str, weights: str) -> Tokens:
 
 
 def _spell(tokenizer: Any, part: Sequence[int]) -> list[str]:
-    """What each token adds to the text: blanks and ends of words are written by rules of each tokenizer."""
+    """The text that each token adds: blanks and ends of words are written by rules of each tokenizer."""
     so_far = [tokenizer.decode(part[:end], clean_up_tokenization_spaces=False) for end in range(len(part) + 1)]
     return [now[len(before) :] for before, now in pairwise(so_far)]

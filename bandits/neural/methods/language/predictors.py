@@ -46,7 +46,7 @@ class Predictor(nn.Module):
 
 
 def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor]:
-    """What to ask a model about passages (..., N, L): tokens, and the right ones, (..., N, K, 1).
+    """Queries to a model about passages (..., N, L): tokens, and the right ones, (..., N, K, 1).
 
     Where a mask hides tokens, there are four questions for each passage, each about another quarter of its tokens; up
     to three tokens at the end are left out.

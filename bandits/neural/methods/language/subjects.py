@@ -65,12 +65,16 @@ def digest_of(text: str | Sequence[tuple[str, str]]) -> str:
 
 def digest_of_text(location: str) -> str:
     """Hash of the text of a file, or of a folder by subject."""
-    return digest_of(whole_text(location) if Path(location).is_file() else list(subjects(location).items()))
+    if Path(location).is_file():
+        return digest_of(whole_text(location))
+    return digest_of(list(subjects(location).items()))
 
 
 def texts_in(location: str) -> list[str]:
     """The text of a file, or of each subject in a folder."""
-    return [whole_text(location)] if location and Path(location).is_file() else list(subjects(location).values())
+    if location and Path(location).is_file():
+        return [whole_text(location)]
+    return list(subjects(location).values())
 
 
 def _read(entry: Path) -> str:

@@ -32,10 +32,10 @@ class Texts(Protocol):
     entropy: Tensor
 
     def draw(self, noise: Noise, count: int) -> Tensor:
-        """So many texts for each replication to learn from, (B, count, L)."""
+        """Draw training texts for each replication, (B, count, L)."""
 
     def held_out(self, noise: Noise, count: int) -> Tensor:
-        """So many to judge by."""
+        """Draw held-out texts, (B, count, L)."""
 
     def by_pairs(self, x: Tensor) -> Tensor | None:
         """Nats per token of texts x (B, N, L), (B,), by counts of pairs of neighbours; None if these say nothing."""
@@ -65,7 +65,7 @@ class RareWord:
         self.entropy = (math.log(words) + math.log(length) + (length - 1) * each) / length
 
     def draw(self, noise: Noise, count: int) -> Tensor:
-        """So many texts for each replication, (B, count, L)."""
+        """Draw texts for each replication, (B, count, L)."""
         uniforms = noise.uniform(count, self.length).double()
         others = noise.uniform(count, 2).double()
         rare = (others[..., 0] * self.words).long()
@@ -115,11 +115,11 @@ class Pieces:
         self.entropy = torch.full((len(noise),), math.nan, device=noise.device)
 
     def draw(self, noise: Noise, count: int) -> Tensor:
-        """So many texts for each replication, (B, count, L)."""
+        """Draw training texts for each replication, (B, count, L)."""
         return self._train[(noise.uniform(count).double() * len(self._train)).long()]
 
     def held_out(self, noise: Noise, count: int) -> Tensor:
-        """So many to judge by."""
+        """Draw held-out texts, (B, count, L)."""
         return self._test[(noise.uniform(count).double() * len(self._test)).long()]
 
     def by_pairs(self, x: Tensor) -> Tensor:

@@ -84,7 +84,7 @@ class Blocks(nn.Module):
         return self.out(h)
 
     def _weights(self, distances: Tensor) -> Tensor:
-        """What is added to the attention between positions, (heads, L, L)."""
+        """The bias of the attention between positions, (heads, L, L)."""
         position = torch.arange(len(self.positions), device=distances.device)
         weights = distances[:, position[:, None] - position + len(position) - 1]
         return weights if self.barred is None else weights + self.barred

@@ -50,7 +50,7 @@ class Replies:
     asked: Tensor
 
     def __len__(self) -> int:
-        """How many speakers."""
+        """The number of speakers."""
         return len(self.learn)
 
     def draw(self) -> tuple[Tensor, Tensor]:

@@ -164,7 +164,7 @@ class Adapters:
         return {name: W[:, None] + self._up[name] @ self._down[name] for name, W in self._matrices.items()}
 
     def parameters(self) -> list[Tensor]:
-        """What is trained."""
+        """The trainable parameters."""
         return [*self._up.values(), *self._down.values()]
 
 

@@ -43,7 +43,7 @@ class Retrained:
 
 
 def remarks(*, d: int, k: int, tasks: int) -> list[str]:
-    """What the theory does not promise for such a setting, in words; empty where it promises recovery."""
+    """Warnings about what the theory does not promise for this setting; empty where it promises recovery."""
     doubts = []
     if tasks == 1:
         doubts.append("tasks=1: the base is not identifiable from one task; use at least 3 tasks")

@@ -24,13 +24,13 @@ class Group(Protocol):
     """T users, with their labels of texts."""
 
     def __len__(self) -> int:
-        """How many."""
+        """The number of users."""
 
     def draw(self) -> tuple[Tensor, Tensor]:
         """A few texts for each, (T, N, L), and whether they said yes, (T, N)."""
 
     def known(self, readers: Readers) -> float:
-        """How often models of these users are right about others."""
+        """Accuracy of these users' models on held-out texts."""
 
 
 class Marks(NamedTuple):
@@ -49,7 +49,7 @@ class Marks(NamedTuple):
         return self.likes.gather(1, subject.expand(len(self.likes), subject.shape[-1]))
 
     def some(self, passages: Passages) -> Callable[[], tuple[Tensor, Tensor]]:
-        """What draws a few of the marked passages for each user, (T, N, L), with the answers, (T, N)."""
+        """A function that draws a few of the marked passages for each user, (T, N, L), with the labels, (T, N)."""
 
         def draw() -> tuple[Tensor, Tensor]:
             order = torch.rand(self.marked.shape, device="cpu").argsort(1)[:, :_AT_ONCE]
@@ -74,7 +74,7 @@ class Likes:
     asked: Passages
 
     def __len__(self) -> int:
-        """How many users."""
+        """The number of users."""
         return len(self.marks.likes)
 
     def draw(self) -> tuple[Tensor, Tensor]:

@@ -53,7 +53,7 @@ class Readers:
         self.own = {name: _copies(name, w, count) for name, w in self._model.named_parameters() if _part(name) in own}
 
     def __call__(self, passages: Tensor) -> Tensor:
-        """What each user says of passages of its own (T, N, L): logits (T, N)."""
+        """Each user's logits (T, N) for its own passages (T, N, L)."""
         with torch.autocast(passages.device.type, torch.bfloat16, enabled=self._mixed):
             if (passages == PADDING).any():  # one user at a time, each only as far as its longest text
                 each = [({name: w[user] for name, w in self.own.items()}, x) for user, x in enumerate(passages)]
@@ -104,7 +104,11 @@ class Readers:
 
 
 def _part(name: str) -> str:
-    return "adapter" if "lora_" in name else "last layer" if name.startswith("last") else "transformer"
+    if "lora_" in name:
+        return "adapter"
+    if name.startswith("last"):
+        return "last layer"
+    return "transformer"
 
 
 def _copies(name: str, weight: Tensor, count: int) -> Tensor:

@@ -104,7 +104,8 @@ def retrain(
     if k is not None:
         checks.rank(k, d, d, field="k")
         drawn = init * noise.normal(T, d, k)
-        learnt += [part.requires_grad_(True) for part in ([drawn] if symmetric else [torch.zeros_like(drawn), drawn])]
+        factors = [drawn] if symmetric else [torch.zeros_like(drawn), drawn]
+        learnt += [factor.requires_grad_(True) for factor in factors]
 
     def loss() -> Tensor:
         low_rank = learnt[2] @ learnt[-1].mT if k is not None else None

@@ -58,7 +58,7 @@ def step_functions(points: int, changes: int) -> IntArray:
 
 
 def minimisers(functions: IntArray, sets: Sequence[Sequence[int]]) -> IntArray:
-    """Those of the functions whose loss is the least, but for rounding, with one negative and beta = 1."""
+    """The functions whose loss is the least, but for rounding, with one negative and beta = 1."""
     losses: FloatArray = np.array([exact_loss(f[:, None], sets) for f in functions])
     best: IntArray = functions[losses < losses.min() + 1e-12]
     return best

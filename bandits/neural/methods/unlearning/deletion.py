@@ -82,7 +82,7 @@ class Deletion:
         return self._trained(self.kept)
 
     def after(self, method: Method, noise: Noise, steps: int) -> Left:
-        """What is left after a method had so many steps."""
+        """The state of the model after these steps of an unlearning method."""
         if method.name == "retrain":
             nets = fresh(self.base, noise)
         else:

@@ -77,7 +77,8 @@ def forget_documents(
         if any(tuple(passage) in passages for passage in windows([document], length).tolist()):
             raise BadParameter(f"document {number} to forget shares a passage with one to keep: take it out of one")
     known = [name for name in CLASSIFICATION if name != "retrain"]
-    chosen = Method(method, known, {**({"samples": 8} if method == "minnorm_og" else {}), **options}, "documents")
+    defaults = {"samples": 8} if method == "minnorm_og" else {}
+    chosen = Method(method, known, {**defaults, **options}, "documents")
     weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
     noise = Noise(seed, [0], weight.device, weight.dtype)
     keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))

@@ -78,7 +78,7 @@ def simplify(theta: Tensor, gradients: Tensor, g: float) -> Tensor:
     checks.probability("g", g)
 
     def parts(*tensors: Tensor) -> Iterator[list[Tensor]]:
-        """Some rows at a time in double precision: all gradients of a large adapter would need too much memory."""
+        """Yield blocks of rows in double precision: all gradients of a large adapter would need too much memory."""
         for rows in zip(*(tensor.split(_ROWS, 1) for tensor in tensors), strict=True):
             yield [part.double() for part in rows]
 

@@ -48,7 +48,7 @@ def classified(folder: str) -> Classified:
 
 @lru_cache(maxsize=1)
 def _read(folder: str, state: int) -> Classified:
-    """The same, once as long as no file changes."""
+    """Read a folder of classified images, cached as long as no file changes."""
     named = {entry.name: _images(entry) for entry in sorted(Path(folder).iterdir()) if entry.is_dir()}
     if not 2 <= len(named) <= len(PALETTE):
         raise BadParameter(

@@ -135,7 +135,7 @@ class Request:
                 (weight.data if unseen else weight).copy_(part.reshape(weight.shape))
 
     def original(self, samples: Samples) -> Tensor:
-        """What the networks answered before unlearning."""
+        """The outputs of the networks before unlearning."""
         if id(samples) not in self._known:
             with torch.no_grad():
                 self._known[id(samples)] = self._before(samples[0])
@@ -166,7 +166,7 @@ class Request:
 
 
 def steps_before(last: float, steps: int) -> int:
-    """How many steps come before the ``last`` share of them, at least one unless that is all."""
+    """The number of steps before the ``last`` share of them, at least one unless that is all."""
     return math.ceil(round(steps * (1 - last), 9))
 
 

@@ -53,5 +53,5 @@ def begin(
 
 
 def finish(diffusion: Diffusion, z: Tensor, **flags: Any) -> Restored:
-    """What a sampler hands back: the series, and what was counted."""
+    """The result of a sampler: the series, and the counts of its work."""
     return Restored(z, z, diffusion.forward, diffusion.backward, flags)

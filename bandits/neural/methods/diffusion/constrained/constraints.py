@@ -101,7 +101,7 @@ class System(Protocol):
 
     @property
     def names(self) -> list[str]:
-        """What an error message calls each constraint."""
+        """The name of each constraint in error messages."""
 
 
 def equality(shape: Sequence[int], rows: Number, values: Number, name: str = "equality") -> LinearConstraint:
@@ -186,7 +186,7 @@ def ordered(shape: Sequence[int], below: int, above: int) -> LinearConstraint:
 
 
 def ohlc(shape: Sequence[int], channels: tuple[int, int, int, int] = (0, 1, 2, 3)) -> Ohlc:
-    """What holds for any bar of prices; ``channels`` says where open, high, low and close stand."""
+    """Constraints of any price bar; ``channels`` says where open, high, low and close stand."""
     o, h, low, c = (_moments(shape, channel) for channel in channels)
     rows = torch.stack([low - o, low - c, o - h, c - h], 1).flatten(0, 1)
     return Ohlc("open, high, low, close", rows, rows.new_zeros(len(rows)), False, channels)

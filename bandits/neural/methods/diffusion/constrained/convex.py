@@ -102,7 +102,7 @@ class ConvexProgram:
         return torch.from_numpy(np.array(solutions).reshape(-1, points.shape[1])).to(flat.device)
 
     def violations(self, flat: Tensor) -> Tensor:
-        """How far each convex member is broken, by cvxpy's measure: (B, number of convex members)."""
+        """Violation of each convex member, by cvxpy's measure: (B, number of convex members)."""
         points = flat.detach().cpu().numpy()
         table = np.zeros((len(points), len(self._built)))
         for lane, point in enumerate(points):
@@ -209,7 +209,7 @@ def _build(member: Convex, x: Any) -> list[Any]:
 
 
 def _excess_of(constraint: Any) -> Any:
-    """What a violation of a constraint of cvxpy exceeds, entry by entry."""
+    """The expression by which a constraint of cvxpy is violated, entry by entry."""
     if isinstance(constraint, cp.constraints.Inequality):
         return cp.pos(constraint.expr)
     if isinstance(constraint, cp.constraints.Equality | cp.constraints.Zero):

@@ -40,7 +40,7 @@ Critic: TypeAlias = Callable[[Tensor], Tensor]  # series (B, ...) -> how real th
 
 
 def objective(x: Tensor, seeds: Tensor, liked: Tensor, realism: float, away: bool) -> Tensor:
-    """What is minimised, (B,): see the text of this module; ``liked`` is what the critic says of x."""
+    """The objective of the module's docstring, (B,); ``liked`` is the critic's score of x."""
     apart = (x - seeds).square().flatten(1).mean(1)
     return (-apart if away else apart) - realism * liked
 
@@ -93,7 +93,9 @@ def cop(
     half = x[0].numel() / 2  # steps are as long as if squares were summed, and halved
 
     def liked(x: Tensor) -> Tensor:
-        return -(x - diffusion.denoise(scale * x, t)[1]).square().flatten(1).mean(1) if critic is None else critic(x)
+        if critic is not None:
+            return critic(x)
+        return -(x - diffusion.denoise(scale * x, t)[1]).square().flatten(1).mean(1)
 
     momentum = torch.ones(len(x), dtype=x.dtype, device=x.device)
     for _ in range(iterations):

@@ -70,15 +70,15 @@ def gaussian_conditional(
     for lane in range(len(noise)):
         if own or not lane:
             a, b = (part[lane if len(part) > 1 else 0] for part in (rows, bounds))
-            room = _room(mean, root, (a[equal], b[equal]), (a[~equal], b[~equal]))
+            room = _feasible_set(mean, root, (a[equal], b[equal]), (a[~equal], b[~equal]))
         x[lane] = mean + root @ room.draw(draws[lane])
     drawn: Tensor = torch.from_numpy(x).reshape(-1, *constraints.shape).to(constraints.device)
     return Restored(drawn, drawn)
 
 
 @dataclass(frozen=True)
-class _Room:
-    """Where ``mean + root @ (start + z)`` satisfies the constraints: z in the null space of equalities, within walls.
+class _FeasibleSet:
+    """The feasible set of z in ``mean + root @ (start + z)``: the null space of the equalities, within walls.
 
     Attributes:
         start: The least point that satisfies the equalities, (n,).
@@ -101,12 +101,12 @@ class _Room:
         return point
 
 
-def _room(
+def _feasible_set(
     mean: FloatArray,
     root: FloatArray,
     equalities: tuple[FloatArray, FloatArray],
     inequalities: tuple[FloatArray, FloatArray],
-) -> _Room:
+) -> _FeasibleSet:
     rows = equalities[0] @ root
     inverse = np.linalg.pinv(rows, rcond=1e-10)
     within = np.eye(len(mean)) - inverse @ rows
@@ -115,7 +115,7 @@ def _room(
     bounds = inequalities[1] - inequalities[0] @ (mean + root @ start)
     real = np.linalg.norm(walls, axis=1) > _NO_WALL
     walls, bounds = walls[real], bounds[real]
-    return _Room(start, within, np.ascontiguousarray(walls), bounds, within @ _middle(walls, bounds))
+    return _FeasibleSet(start, within, np.ascontiguousarray(walls), bounds, within @ _middle(walls, bounds))
 
 
 def _middle(walls: FloatArray, bounds: FloatArray) -> FloatArray:

@@ -29,7 +29,7 @@ _CURVED = (1e-8, 1e-6, 1e-4)  # of the slacks, relative to the weight: daqp want
 
 
 def groups_of(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
-    """Which violation each row belongs to: (m,)."""
+    """The index of the violation that each row belongs to: (m,)."""
     groups: list[int] = []
     for member in members:
         first = max(groups, default=-1) + 1

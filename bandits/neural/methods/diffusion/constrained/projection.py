@@ -89,7 +89,7 @@ class Constraints:
             raise ShapeError(f"the constraints are for {self.batch} samples, got a batch of {size}")
 
     def violations(self, x: Tensor) -> Tensor:
-        """How far each constraint is broken, in its own units: (B, M), zero where it holds."""
+        """Violation of each constraint, in its own units: (B, M), zero where it holds."""
         flat = self._flatten(x)
         excess = self._apply(self.rows, flat) - self.bounds
         parts = [torch.where(self.equal, excess.abs(), excess.clamp_min(0))]
@@ -106,7 +106,7 @@ class Constraints:
         return violations.amax(-1) if violations.shape[-1] else violations.new_zeros(len(violations))
 
     def misfit(self, x: Tensor) -> Tensor:
-        """How far samples (B, ...) are off, with a gradient: squared for equalities, plain for inequalities, (B,).
+        """Differentiable penalty of samples (B, ...): squared for equalities, plain for inequalities, (B,).
 
         With a ball or a convex set it is the squared distance to the nearest sample that satisfies all.
         """

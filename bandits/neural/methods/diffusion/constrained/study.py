@@ -58,7 +58,7 @@ def pick_windows(windows: Tensor, noise: Noise, count: int) -> Tensor:
 
 
 def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, *, many: bool) -> Constraints:
-    """What is natural, and what references (N, L, C) say of themselves.
+    """The natural constraints of a series, and those derived from the references (N, L, C).
 
     Of every channel that is the mean; of the last one also the mean change and the last value; and, where ``many``, the
     positions of its greatest and least values and these values.

@@ -57,7 +57,7 @@ class Flow:
         self.seen: dict[str, Tensor] = {}  # of this step, in the order in which a fault spreads
 
     def towards_noise(self) -> list[tuple[float, float]]:
-        """The same steps the other way: pairs (time, later time), from data to noise."""
+        """The steps in reverse: pairs (time, later time), from data to noise."""
         return [(earlier, t) for t, earlier in reversed(self.times)]
 
     def plain(self, y: Tensor, t: float) -> Tensor:

@@ -29,7 +29,7 @@ class ByVectors:
         self.model = model
 
     def vectors(self, classes: Tensor) -> Tensor:
-        """What the network makes of classes (B,)."""
+        """The network's embeddings of classes (B,)."""
         assert isinstance(self.model.label, nn.Embedding), "the network knows classes"
         return self.model.label.weight.detach()[classes]
 

@@ -65,11 +65,11 @@ class Inpainting:
         return x * self.mask
 
     def At(self, y: Tensor) -> Tensor:
-        """The same: a projection is its own adjoint."""
+        """Apply the adjoint, which for a projection is the projection itself."""
         return y * self.mask
 
     def pinv(self, y: Tensor) -> Tensor:
-        """The same: a projection is its own pseudo-inverse."""
+        """Apply the pseudo-inverse, which for a projection is the projection itself."""
         return y * self.mask
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:

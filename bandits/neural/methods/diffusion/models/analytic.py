@@ -144,15 +144,15 @@ class Mixture:
 
     def _pulls(self, z: Tensor) -> Tensor:
         """Gradient of each component's log density, (B, K, l)."""
-        return _rows_times(self._apart(z) / self.spectra, self.bases.mT)
+        return _rows_times(self._offsets(z) / self.spectra, self.bases.mT)
 
     def _log_joint(self, z: Tensor) -> Tensor:
         """Log of weight times density of each component, (B, K)."""
-        exponent = (self._apart(z) ** 2 / self.spectra + self.spectra.log() + math.log(2 * math.pi)).sum(-1)
+        exponent = (self._offsets(z) ** 2 / self.spectra + self.spectra.log() + math.log(2 * math.pi)).sum(-1)
         return self.weights.log() - exponent / 2
 
-    def _apart(self, z: Tensor) -> Tensor:
-        """PendingBuffer from z to each mean, in the component's own basis, (B, K, l)."""
+    def _offsets(self, z: Tensor) -> Tensor:
+        """The offset from z to each mean, in the component's own basis, (B, K, l)."""
         return _rows_times(self.means - z.unsqueeze(-2), self.bases)
 
 

@@ -41,7 +41,7 @@ class Classifier(nn.Module):
 
 
 class ConvClassifier(nn.Sequential):
-    """The same for images (B, C, H, W), by two convolutions; H and W are multiples of 8."""
+    """A classifier of images (B, C, H, W), with two convolutions; H and W are multiples of 8."""
 
     def __init__(self, shape: tuple[int, ...], classes: int = 10, width: int = 16) -> None:
         channels, height, wide = shape

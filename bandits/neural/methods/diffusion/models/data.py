@@ -123,7 +123,7 @@ def load_painted() -> Digits:
 
 @cache
 def load_styles() -> Digits:
-    """The same images with their styles as labels."""
+    """The coloured digits, with their styles as labels."""
     return _painted(lambda labels: torch.arange(len(labels), device=labels.device) % len(STYLES))
 
 

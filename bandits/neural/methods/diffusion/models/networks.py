@@ -37,7 +37,7 @@ def time_features(t: Tensor, size: int, dtype: torch.dtype = torch.float32, long
 
 @cache
 def frequencies(count: int, longest: float, device: torch.device, dtype: torch.dtype) -> Tensor:
-    """So many, evenly spaced in logarithm, (count,); taken on the CPU, for a device may round powers differently."""
+    """Log-spaced frequencies, (count,); computed on the CPU, for a device may round powers differently."""
     exponents = torch.arange(count, device="cpu", dtype=torch.float32) / max(count - 1, 1)
     return (longest**-exponents).to(device=device, dtype=dtype)
 
@@ -65,7 +65,7 @@ class EpsMLP(nn.Module):
         return out.reshape(z.shape).to(z.dtype)
 
     def forward(self, z: Tensor, t: Tensor) -> Tensor:
-        """The same as `eps`."""
+        """Predict the noise: see `eps`."""
         return self.eps(z, t)
 
 
@@ -118,19 +118,19 @@ class EpsUNet(nn.Module):
         return out.to(z.dtype)
 
     def forward(self, z: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
-        """The same as `eps`."""
+        """Predict the noise: see `eps`."""
         return self.eps(z, t, cond)
 
 
 class FlowUNet(EpsUNet):
-    """The same network as the velocity of a rectified flow: a `FlowModel`."""
+    """The U-Net as the velocity of a rectified flow: a `FlowModel`."""
 
     def u(self, y: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
         """Mean of ``noise - data`` at the points ``y`` (B, C, H, W) and times ``t`` (B,) from 0 (data) to 1 (noise)."""
         return self.eps(y, 1000 * t, cond)
 
     def forward(self, z: Tensor, t: Tensor, cond: Tensor | None = None) -> Tensor:
-        """The same as `u`."""
+        """Predict the velocity: see `u`."""
         return self.u(z, t, cond)
 
 
@@ -182,7 +182,7 @@ class EpsSeries(nn.Module):
         return out.to(z.dtype)
 
     def forward(self, z: Tensor, t: Tensor) -> Tensor:
-        """The same as `eps`."""
+        """Predict the noise: see `eps`."""
         return self.eps(z, t)
 
 

@@ -40,7 +40,7 @@ class Pictures(Protocol):
         """Hash of what they show, 16 hexadecimal digits."""
 
     def __len__(self) -> int:
-        """How many there are."""
+        """The number of images."""
 
     def picture(self, number: int) -> Image:
         """One of them."""
@@ -58,7 +58,7 @@ class Encoded:
         self._names, self._read = names, read
 
     def __len__(self) -> int:
-        """How many there are."""
+        """The number of images."""
         return len(self._names)
 
     @cached_property
@@ -113,7 +113,7 @@ class Stacked:
         self._lowest, self._highest = _range_of(values, name)
 
     def __len__(self) -> int:
-        """How many there are."""
+        """The number of images."""
         return len(self._values)
 
     @cached_property
@@ -251,7 +251,7 @@ def _arrays_in(path: Path) -> Mapping[str, NDArray[Any]]:
 
 
 def load_photographs(numbers: Sequence[int], side: int, location: str = "", channels: int = 3) -> Tensor:
-    """Some of `pictures`, beginning anew after the last: the square in the middle, resized to side x side pixels.
+    """Load some of `pictures`, beginning anew after the last: the central square, resized to side x side pixels.
 
     Returns:
         Images (N, C, side, side) in [-1, 1], in colour or, with one channel, grey.

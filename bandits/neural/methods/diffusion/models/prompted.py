@@ -79,7 +79,7 @@ class PromptedFlow(nn.Module):
         return torch.cat([drawn.flatten(1), self.to_colours(h[:, -1])], 1)
 
     def forward(self, y: Tensor, t: Tensor, cond: Prompt) -> Tensor:
-        """The same as `u`."""
+        """Predict the velocity: see `u`."""
         return self.u(y, t, cond)
 
 

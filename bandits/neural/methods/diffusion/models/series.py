@@ -129,7 +129,8 @@ def load_series(name: str, length: int = 24) -> RealSeries:
         )
     source = _SOURCES[name] if name in _SOURCES else _own(name)
     if length < 2 or (source.daily and length != 24):
-        raise BadParameter(f"windows of {name} must have {'24' if source.daily else 'at least 2'} time steps")
+        expected = "24" if source.daily else "at least 2"
+        raise BadParameter(f"windows of {name} must have {expected} time steps")
     rows, times = source.read()
     if not np.isfinite(rows).all():
         raise UsageError(f"the file of {name} holds NaN or infinity: another version of its package is installed")

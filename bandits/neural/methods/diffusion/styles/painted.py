@@ -66,7 +66,7 @@ class PaintedDigits:
 
 
 class PromptedDigits(PaintedDigits):
-    """The same rows from one network that generates both parts, conditioned on digit and reference by a `Prompt`."""
+    """Painted digits from one network that generates both parts, conditioned on digit and reference by a `Prompt`."""
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Noise in rows (B, size) at the indices t (B,), given prompts."""

@@ -60,7 +60,7 @@ def rb_modulation(
     steps = {t: i / len(diffusion.times) for i, (t, _) in enumerate(diffusion.times)}
 
     def lowered(x: Tensor, loss: Callable[[Tensor], Tensor], done: float) -> Tensor:
-        """What the gradient steps on a loss (B,) make of x."""
+        """Return x after the gradient steps on a loss (B,)."""
         x = x.detach().clone().requires_grad_()
         kind = torch.optim.SGD if optimiser == "gd" else torch.optim.Adam
         descent = kind([x], lr=rate if optimiser == "gd" else rate * (1 - done))
