@@ -158,12 +158,13 @@ def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
     """
     if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
         return True
-    if math.isfinite(low):
-        distance = mean - low
-        tails = quantile(1.0 - _TAILS) - low
-    else:
-        distance = high - mean
-        tails = high - quantile(_TAILS)
+    sign = 1.0 if math.isfinite(low) else -1.0  # the direction of the unbounded tail
+    end, levels = (low, 1.0 - _TAILS) if sign > 0 else (high, _TAILS)
+    try:
+        tails = sign * (quantile(levels) - end)
+    except RuntimeError:  # SciPy's search for a quantile gave up, as it does for zipf: nothing is known
+        return True
+    distance = sign * (mean - end)
     return not (distance < 0.999 * _TAILS * tails)[np.isfinite(tails)].any()  # the margin is for rounding
 
 
