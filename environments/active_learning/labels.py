@@ -23,6 +23,7 @@ import numpy as np
 
 from bandits.errors import UnsupportedProblem
 from bandits.io.tables.files import is_file, read_table
+from bandits.io.tables.identifiers import without_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem, method
 from bandits.registry import register_environment
@@ -60,11 +61,11 @@ def of_table(
     data: str, label: str | None, features: tuple[str, ...] | None, digest: str | None, decimal: str | None
 ) -> tuple[FloatArray, FloatArray, str | None]:
     """Items, labels, and what was assumed while the file was read."""
-    if label is None:
-        raise ValueError(f"label is missing: name the column of {data} that holds the labels")
     table = read_table(data, digest, decimal)
-    names = table.others(label) if features is None else features
-    return table.features(names), table.numbers(label, "labels"), table.note
+    label = table.label_column(label, "labels")
+    names, left_out = without_identifiers(table, table.others(label)) if features is None else (list(features), None)
+    note = " ".join(filter(None, (table.note, left_out))) or None
+    return table.features(names), table.numbers(label, "labels"), note
 
 
 @register_environment("labels", source="Shimizu et al. (2024)")
@@ -74,7 +75,7 @@ class Labels(FromTable):
     Args:
         data: "spring", which is synthetic, or a table with a row for each item.
         label: Column of the table with the label of every item.
-        features: Columns with the numbers that describe an item. Default: all others.
+        features: Columns with the numbers that describe an item. Default: all others but identifiers.
         side: Number of items along each side of the square, for "spring".
         sd: Standard deviation of the noise of a label.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import warnings
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from importlib.util import find_spec
@@ -12,9 +13,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits.io.tables.alignment import aligned, index_of, is_default, is_reordering
 from bandits.io.tables.columns import is_number
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.frames import is_frame, pandas_frame
+from bandits.io.tables.identifiers import without_identifiers
 from bandits.io.tables.table import Table, as_text
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation, Source
@@ -89,7 +92,7 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
     import pandas as pd
 
     features = data[0].toarray() if hasattr(data[0], "toarray") else data[0]
-    labels = np.asarray(data[1])
+    labels = np.asarray(_in_order_of(features, data[1]))
     if getattr(features, "ndim", 2) > 2:
         raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
     frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
@@ -113,6 +116,22 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
     }
 
 
+def _in_order_of(features: Any, labels: Any) -> Any:
+    """Match ``y`` to the rows of ``X``: by index if both have one of their own, else by position."""
+    rows, own = index_of(features), index_of(labels)
+    if rows is None or own is None:
+        return labels
+    if not is_default(rows) and not is_default(own):
+        return aligned(labels, rows, "y", "X")
+    if is_reordering(own, rows):  # one of them was shuffled, or both were and one has lost its index since
+        warnings.warn(
+            "X and y have the same index in different orders. Rows are matched by position, as in scikit-learn: pass "
+            "y.loc[X.index] to match them by index, or y.to_numpy() to confirm",
+            stacklevel=2,
+        )
+    return labels
+
+
 @lru_cache(maxsize=4)
 def labelled(
     data: str,
@@ -125,12 +144,16 @@ def labelled(
 ) -> Labelled:
     """Load a data set, and prepare its features; the arguments are those of `Classification`."""
     if is_file(data):
-        if label is None:
-            raise ValueError(f"label is missing: name the column of {data} that holds the classes")
         table = read_table(data, digest, decimal)
-        names, classes, labels = _columns(table, label, features)
+        label = table.label_column(label, "classes")
+        names = list(dict.fromkeys(map(table.find, features)))
+        left_out = None
+        if not names:
+            categories = [*map(table.find, encoding.categories), *table.schema.categories]
+            names, left_out = without_identifiers(table, table.others(table.find(label)), keep=categories)
+        classes, labels = _classes(table, label, names)
         contexts, preparation, encoded = prepared(table, names, encoding, intercept=intercept)
-        note = " ".join(filter(None, (table.note, encoded))) or None
+        note = " ".join(filter(None, (table.note, left_out, encoded))) or None
     elif data in BUILT_IN:
         if label is not None or digest is not None:
             raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
@@ -183,9 +206,8 @@ def covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
     return np.concatenate([numbers.T, one_hot], axis=1), labels
 
 
-def _columns(table: Table, label: str, features: Sequence[str]) -> tuple[list[str], list[Any], IntArray]:
-    """The columns of the features, the classes, and the class of each row."""
-    names = list(dict.fromkeys(map(table.find, features))) or table.others(table.find(label))
+def _classes(table: Table, label: str, names: list[str]) -> tuple[list[Any], IntArray]:
+    """Return the classes and the class of each row, after checking the label against the features ``names``."""
     if table.find(label) in names:
         raise ValueError(f"'{label}' is the label, which an agent must not see: remove it from features")
     if not names:
@@ -195,7 +217,7 @@ def _columns(table: Table, label: str, features: Sequence[str]) -> tuple[list[st
         raise ValueError(f"{table.name}: column '{label}' holds one class, {classes[0]!r}, expected at least two")
     numeric = table.frame[names].select_dtypes("number").to_numpy(np.float64)
     _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
-    return names, classes, labels
+    return classes, labels
 
 
 def _are_propensities(column: FloatArray, shown: IntArray) -> bool:

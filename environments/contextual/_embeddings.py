@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import json
+import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -17,7 +18,8 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.store.cache import cache_folder, write_whole
-from bandits.io.tables.encoders import PROBES, files_of, load, name_of
+from bandits.io.store.driver_files import read_on_driver
+from bandits.io.tables.encoders import PROBES, Encode, files_of, load, name_of, truncation_warning
 from bandits.io.tables.frames import digest_of
 from bandits.protocol import FloatArray
 
@@ -26,13 +28,15 @@ __all__ = ["embed", "embeddings"]
 
 def embed(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     """Embed texts, unless the same model files have done so before; return the encoder's name and the digest."""
-    if index := _index(encoder, texts):
-        with suppress(OSError):
-            if _stored(digest := index.read_text()):
-                return name_of(encoder), digest
-    digest = _store(_computed(encoder, texts))
+    if isinstance(encoder, str | Path) and (entry := _index_entry(str(encoder), texts)):
+        digest, _, warning = entry.decode().partition("\n")
+        if warning:  # as the model gave it when the texts were embedded
+            warnings.warn(warning, stacklevel=2)
+        return name_of(encoder), digest
+    encode = load(encoder)
+    digest = _store(_computed(encode, texts))
     if index := _index(encoder, texts):  # a model from the hub has files by now
-        write_whole(index, digest.encode())
+        write_whole(index, f"{digest}\n{truncation_warning(encode, texts) or ''}".encode())
     return name_of(encoder, digest[:8]), digest
 
 
@@ -41,7 +45,7 @@ def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatAr
     if (content := _stored(digest)) is None:
         remedy = f"copy {_path(digest).name} to {_path(digest).parent}, or declare the environment again"
         try:
-            content = _computed(encoder, texts)
+            content = _computed(load(encoder), texts)
         except BadParameter as error:
             raise BadParameter(f"the embeddings by '{encoder}' are not in the cache: {remedy}") from error
         if _store(content) != digest:
@@ -50,8 +54,8 @@ def embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatAr
     return vectors[: len(PROBES)], vectors[len(PROBES) :]
 
 
-def _computed(encoder: Any, texts: Sequence[str]) -> bytes:
-    encode = load(encoder)
+def _computed(encode: Encode, texts: Sequence[str]) -> bytes:
+    """Embed the probes and the texts, as the content of an .npy file."""
     file = io.BytesIO()
     probes, vectors = encode(PROBES), encode(texts)
     if probes.shape[1] != vectors.shape[1]:
@@ -63,8 +67,19 @@ def _computed(encoder: Any, texts: Sequence[str]) -> bytes:
     return file.getvalue()
 
 
+@read_on_driver
+def _index_entry(encoder: str, texts: Sequence[str]) -> bytes | None:
+    """The content of the `_index` file; None unless it exists, and the embeddings that it names are cached."""
+    if index := _index(encoder, texts):
+        with suppress(OSError):
+            entry = index.read_bytes()
+            if _stored(entry.decode().partition("\n")[0]):
+                return entry
+    return None
+
+
 def _index(encoder: Any, texts: Sequence[str]) -> Path | None:
-    """The file that has the digest for these texts and today's files of a model; None for a function."""
+    """The file with the digest, and any warning, for these texts and a model's present files; None for a function."""
     files = files_of(str(encoder)) if isinstance(encoder, str | Path) else None
     return None if files is None else _path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
 
@@ -76,6 +91,7 @@ def _store(content: bytes) -> str:
     return digest
 
 
+@read_on_driver
 def _stored(digest: str) -> bytes | None:
     """The file with this digest; None if it is missing or damaged."""
     with suppress(OSError):

@@ -110,7 +110,7 @@ def prepared(
         probe, vectors = embeddings(encoding.encoder, different, str(encoding.embedding).partition("-")[2])
         at = {text: i for i, text in enumerate(different)}
         texts = {name: vectors[[at[text] for text in _words(table, name)]] for name in columns}
-    named = set(map(table.find, encoding.categories))
+    named = {*map(table.find, encoding.categories), *table.schema.categories}
     words = [name for name in names if name not in texts and (name in named or _holds_words(table, name))]
     if words:  # among categories, t and y may be two of them
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
@@ -226,6 +226,7 @@ def _text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> lis
             if name in named or is_lists(table.column(name)) or not is_words(table.column(name)):
                 raise BadParameter(f"{table.name}: column '{name}' holds numbers or categories: remove it from text")
         return columns
+    named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
     free = words if len(words) == 1 else [name for name in words if not _are_categories(_words(table, name))]
     if len(free) == 1:

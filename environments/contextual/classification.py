@@ -41,15 +41,15 @@ class Classification(DrawnRows):
 
     Args:
         data: "digits" or "breast_cancer" (of scikit-learn), "covertype_like" (synthetic, drawn once and for all, with
-            the shape of UCI's Covertype), a CSV or Parquet file with a header, a data frame, or arrays ``(X, y)``.
+            the shape of UCI's Covertype), a file (CSV, Parquet, ARFF, LIBSVM), a data frame, or arrays ``(X, y)``.
         label: Column of the file with the right class of every row, as numbers or words. Arms are numbered in the order
-            of the classes. A log of clicks has no such column and is refused.
+            of the classes. A log of clicks has no such column and is refused. A LIBSVM file needs none.
         digest: Hash of the file's content, filled in when the environment is declared. It is part of what identifies a
             cell: a file that has changed since is refused.
         intercept: Add a feature that is always 1.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
-        features: Columns with the context; by default all but the label. They hold numbers, lists of numbers, words or
-            text. Words are one-hot encoded, and their indicators stay 0 and 1.
+        features: Columns with the context; by default all but the label, row numbers and numeric identifiers. They hold
+            numbers, lists of numbers, words or text. Words are one-hot encoded, and their indicators stay 0 and 1.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
             of texts to an array.

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from ...io.tables.columns import is_lists, is_words
+from ...io.tables.identifiers import without_identifiers
 from ...io.tables.table import Table
 from ...protocol import FloatArray
 from ...text.wording import some
@@ -26,19 +27,20 @@ def features_of(
 
     Args:
         table: The table.
-        others: Its columns without another role. By default, those without words are the features.
+        others: Its columns without another role. By default, all but words and identifiers are the features.
         named: The columns that the user chose.
         categories: Whether one of these may hold words. It gives a 0/1 feature for each word but the first.
     """
     words = text_columns(table, others if named is None else named)
     usable = [name for name in words if categories and _holds_categories(table.column(name))]
     if named is None:
-        notes = [
-            table.note or "",
-            f"Columns of words are left out of the features: {some(words, 'and')}." if words else "",
-            f"To use {some(usable, 'or')} as categories, name all features with --features." if usable else "",
-        ]
-        return table.features([name for name in others if name not in words]), " ".join(filter(None, notes)) or None
+        numeric, left_out = without_identifiers(table, [name for name in others if name not in words])
+        notes = [table.note, left_out]
+        if words:
+            notes.append(f"Columns of words are left out of the features: {some(words, 'and')}.")
+        if usable:
+            notes.append(f"To use {some(usable, 'or')} as categories, name all features with --features.")
+        return table.features(numeric), " ".join(filter(None, notes)) or None
     indicators: dict[str, Any] = {}
     for name in usable:
         kinds, code = table.choices(name, "category")

@@ -132,12 +132,10 @@ def predict(
     chance = chances(leverages(terms), min(count, len(points)))
     luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
     chosen = pivotal(chance, tree_order(points), luck)
-    lacking = chosen[~measured[chosen]]  # too many, if other rows were measured: those of most leverage come first
-    if (left := count - int(measured.sum())) >= 0:
-        lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][:left]
-    elif lacking.size:
-        over = f"The budget of {count} rows is exceeded already: those named only complete a design of that size."
-        note = " ".join(filter(None, [note, over]))
+    # Rows that were measured unasked use up the budget, too. What is left of it goes to the rows of most leverage.
+    budget_left = max(count - int(measured.sum()), 0)
+    lacking = chosen[~measured[chosen]]
+    lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][:budget_left]
     predicted, off = _fitted(terms, chance, measured, labels[measured])
     frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
     return Prediction(

@@ -43,7 +43,7 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
     given = {role: name for role, name in named.items() if name not in (None, "none") and role != "stratum"}
     columns = {role: table.find(name) for role, name in given.items() if name}
     closed = {"variant", *named, *(OUTCOMES[:3] if columns.keys() & set(OUTCOMES) else ())}
-    by_key = {key_of(name): name for name in unused(table, columns)}
+    by_key = _by_key(unused(table, columns))
     for role in USUAL.keys() - closed:
         if usual := next((by_key[key] for key in USUAL[role].split() if key in by_key), None):
             columns[role] = usual
@@ -65,6 +65,11 @@ def unused(table: Table, columns: Mapping[str, str]) -> list[str]:
     """Columns without a role, except those that hold lists."""
     frame = table.frame
     return [name for name in frame.columns if name not in columns.values() and not _holds_lists(frame[name])]
+
+
+def _by_key(columns: list[str]) -> dict[str, str]:
+    """Index columns by `key_of`. "no_orders" may be their number, but not beside "orders", which has the same key."""
+    return {key_of(name): name for name in sorted(columns, key=names.is_negated, reverse=True)}
 
 
 def _holds_lists(column: Any) -> bool:
@@ -138,7 +143,7 @@ def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict
     frame = table.frame
     rest = unused(table, columns)
     per_visitor = "visitors" not in columns
-    by_key = {key_of(name): name for name in rest}
+    by_key = _by_key(rest)
     goals = [by_key[key] for key in GOALS.split() if key in by_key]
     flags = [name for name in rest if is_yes_no(frame[name]) and name not in goals]
     what = "is the metric of the test"
@@ -152,6 +157,7 @@ def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict
         amounts = _amounts(table, [*rest, columns["revenue"]] if is_vague else rest)
         candidates = flags + amounts * per_visitor
         results = [name for name in flags + amounts if names.is_outcome(name)]
+        results = [name for name in results if len(results) > 1 or not names.EARLIER.search(phrase(name))]
         if len(results) == 1 and results[0] in flags and not (amounts and _in_one_variant(frame, columns, results[0])):
             candidates = results
         what = what if amounts and per_visitor else "says who converted"

@@ -14,7 +14,7 @@ from . import names
 from .columns import find_columns, unused
 from .estimates import Sample
 from .layouts import melted, upright, with_visitors
-from .measures import find_goal, sample_of, settle_missing
+from .measures import find_goal, is_surely_a_gain, sample_of, settle_missing
 from .questions import Goal, Reading
 from .rows import Rows, combined, crossed, reshaped
 from .strata import Period, alternates, find_period, find_strata
@@ -62,7 +62,7 @@ class Design:
         rows = self.rows
         outcome = self.rows.columns[self.rows.outcome]
         direction = f"{'less' if self.goal == 'min' else 'more'} is better"
-        if rows.reading.goal is None and not names.has_direction(outcome):
+        if rows.reading.goal is None and not is_surely_a_gain(rows):
             direction = "more is taken to be better (else add --goal min)"
         unit = f"each of '{rows.columns['visitors']}'" if rows.are_totals else "a row"
         unit = describe(self.unit) if self.unit else f"'{rows.columns['user']}'" if "user" in rows.columns else unit

@@ -19,6 +19,7 @@ from .columns import is_yes_no, variant_evidence
 from .names import phrase, role_of, words_of
 from .rows import reshaped
 
+UNNAMED_OUTCOME = "outcome"  # has the role of conversions, but does not say that more is better
 MOST_NUMBERS = 100  # rows of a table whose first column names what is counted
 
 
@@ -67,7 +68,7 @@ def with_visitors(table: Table) -> Table:
     if (yes := yes or names.affirmed(counts)) is None:
         return table
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
-    frame[yes if role_of(str(yes)) or names.is_outcome(str(yes)) else "conversions"] = table.frame[yes]
+    frame[yes if role_of(str(yes)) or names.is_outcome(str(yes)) else UNNAMED_OUTCOME] = table.frame[yes]
     return reshaped(table, frame, f"took {' plus '.join(counts)} for visitors")
 
 

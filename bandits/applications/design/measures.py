@@ -10,7 +10,7 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray, IntArray
 from ...text.wording import count
 from . import names
-from .columns import is_id, is_yes_no
+from .columns import YES_NO, is_id, is_yes_no
 from .estimates import Sample
 from .names import phrase
 from .questions import Doubt, Goal
@@ -30,7 +30,8 @@ def find_goal(rows: Rows) -> Goal:
     column = rows.column(rows.outcome)
     yes = names.affirmed(column.dropna().unique()[:3]) or ""
     has_placebo = any(names.PLACEBO.search(phrase(label)) for label in rows.column("variant").unique()[:100])
-    if names.LESS_IS_BETTER.search(phrase(f"{name} {yes}")) or (has_placebo and not names.has_direction(name)):
+    suggests_less = names.LESS_IS_BETTER.search(phrase(f"{name} {yes}")) or names.is_negated(name)
+    if suggests_less or (has_placebo and not names.names_a_gain(name)):
         what = f"cannot tell whether less or more of '{name}' is better"
         raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
     is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.role_of(name) == "conversions"
@@ -38,6 +39,13 @@ def find_goal(rows: Rows) -> Goal:
         what = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
         raise rows.question(what, replace(reading, goal="min"), replace(reading, goal="max"))
     return "max"
+
+
+def is_surely_a_gain(rows: Rows) -> bool:
+    """Whether more is better beyond doubt, by the outcome's name and by the word that counts as yes, if it has one."""
+    yes = names.affirmed(rows.column(rows.outcome).dropna().unique()[:3])
+    is_plain_yes = yes is None or str(yes).lower() in YES_NO or names.has_direction(str(yes))
+    return is_plain_yes and names.has_direction(rows.columns[rows.outcome])
 
 
 def settle_missing(rows: Rows) -> None:
@@ -51,11 +59,11 @@ def settle_missing(rows: Rows) -> None:
         return
     if missing is None:
         has_zeros = (replace(rows, notes=[]).numbers(rows.outcome, empty_is_0=True)[~empty] == 0).any()
-        if not has_zeros and (names.is_gain(name) or is_yes_no(column)):
+        if not has_zeros and (names.has_direction(name) or is_yes_no(column)):
             return
         zero = replace(reading, missing="zero")
         drop = replace(reading, missing="drop")
-        missing = "zero" if not has_zeros and empty.mean() > 0.5 else "drop"
+        missing = "zero" if not has_zeros and (names.is_gain(name) or empty.mean() > 0.5) else "drop"
         what = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
         rows.doubts.append(Doubt(what, zero, drop) if missing == "zero" else Doubt(what, drop, zero))
     if missing == "drop":
@@ -87,7 +95,7 @@ def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Samp
             raise BadParameter(
                 f"{file}: '{name}' is yes in every row. The visitors who did not convert are needed, too"
             )
-        if names.has_direction(name):
+        if names.names_a_gain(name):
             rows.notes.append(f"{name} is above 0 in every row: if visitors without it are missing, add them")
     within = None if np.isin(values, (0, 1)).all() else np.zeros(len(values))
     return Sample(labels, variant, np.ones(len(values)), values, within)

@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
+from ...io.tables.layout import phrase as phrase
+from ...io.tables.layout import words_of as words_of
+
 # The first name that a table has is taken. They are written as `key_of` has them.
 USUAL = {
     "variant": "variant variation variantname variationname variantid variationid testgroup experimentgroup abgroup "
@@ -35,6 +38,12 @@ GOALS = (
 )
 FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "all"}
 GAINS = {*f"{GOALS} {USUAL['conversions']} {USUAL['revenue']} reward correct retained retention".split()}
+VAGUE = {"value", "outcome", "sum", "rate", "amount"}  # these may measure anything
+# Words that leave the direction of a gain as it is: has_purchased, revenue_per_user_usd
+NEUTRAL = FILLERS | {
+    "is", "has", "did", "made", "flag", "count", "mean", "avg", "average", "per", "user", "visitor", "day",
+    "usd", "eur", "gbp",
+}  # fmt: skip  # a list of words
 
 
 def _words(pattern: str) -> re.Pattern[str]:
@@ -59,6 +68,8 @@ ROW_NUMBER = re.compile(r"(?:row )?(?:number|no|nr|n|i|index|idx)|row|unnamed.*|
 TEST_ITEM = _words(r"(?:question|prompt|item|task|example|sample|problem|query|seed|fold|dataset|instance|pair)s?")
 IDENTIFIER = _words(r"id|uid|uuid|key")
 NEGATION = re.compile(r"(?:did |does )?(?:not|non|no|didn t|without|un)\s?(?=\w)")
+NEGATED = _words(rf"not|non|no(?! of\b)|never|without|zero|didn ?t|(?:un|non|not|no)(?:{'|'.join(sorted(GAINS))})")
+EARLIER = _words(r"prior|prev|previous\w*|past|pre|before|histor\w*|existing|last|ever|already")
 NO = {"no", "none", "nein", "non", "não", "nee", "nej", "nie", "нет"}
 TOGETHER = re.compile(r"(?:grand )?totals?|overall|all")
 # As tools call visitors who are in no variant, or in several
@@ -69,16 +80,6 @@ CONTROL = _words(r"control|ctrl|placebo|baseline|holdout|treatment|treated|varia
 PLACEBO = _words(r"placebo|sham")
 VARIANT = re.compile(r"(control|treatment|test|original|baseline|old|new|[a-z]?\d{1,2}|[a-z])( (group|page|version))?")
 PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design) ?(?=[a-z\d])")
-
-
-def words_of(name: str) -> list[str]:
-    """The words of a name such as userId, User_ID or "user id"."""
-    return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
-
-
-def phrase(name: object) -> str:
-    """The words of a name in small letters, with spaces between them."""
-    return " ".join(words_of(str(name))).casefold()
 
 
 def key_of(name: str) -> str:
@@ -100,8 +101,21 @@ def is_gain(name: str) -> bool:
 
 
 def has_direction(name: str) -> bool:
-    """Whether a name leaves no doubt that more is better."""
-    return is_gain(name) and key_of(name) not in ("value", "outcome", "sum", "rate", "amount")
+    """Whether a name leaves no doubt that more is better: all its words are known. "order_declined" is in doubt."""
+    if not names_a_gain(name) or is_negated(name):
+        return False
+    words = {word for word in phrase(name).split() if not word.isdecimal()}
+    return role_of(name) is not None or words <= GAINS | VAGUE | NEUTRAL
+
+
+def names_a_gain(name: str) -> bool:
+    """Whether a name mentions conversions or money, and is more than a `VAGUE` word."""
+    return is_gain(name) and key_of(name) not in VAGUE
+
+
+def is_negated(name: str) -> bool:
+    """Whether a name may say that something did not happen: "no_purchase", but not "No. purchases"."""
+    return NEGATED.search(phrase(re.sub(r"(?i)\bno\.", "number ", name))) is not None
 
 
 def is_outcome(name: str) -> bool:

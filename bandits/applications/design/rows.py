@@ -104,7 +104,8 @@ class Rows:
         codes, entries = pd.factorize(self.column("variant"), sort="visitors" not in self.columns)
         names = [as_text(entry) for entry in entries]
         if entries.dtype.kind in "biuf":
-            names = [f"{self.columns['variant']} {name}" for name in names]
+            prefix = self.columns["variant"] if self.table.named else "variant"
+            names = [f"{prefix} {name}" for name in names]
         first = dict[str, str]()  # the first spelling of each name
         same = [first.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
         if not 2 <= len(first) <= MOST_VARIANTS:

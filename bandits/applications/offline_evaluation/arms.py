@@ -93,8 +93,10 @@ def is_adaptive(about: Mapping[str, Any]) -> bool:
 
 
 def called(arm: str, column: str) -> str:
-    """Numbers say more with the name of their column: "ad 3"."""
-    return f"{column} {arm}" if arm.replace(".", "", 1).isdigit() else arm
+    """Name an arm for people. A number gets the name of its column, "ad 3", or "arm 3" if that is a number, too."""
+    if not arm.replace(".", "", 1).isdigit():
+        return arm
+    return f"arm {arm}" if column.isdigit() else f"{column} {arm}"
 
 
 def _group(entry: Row) -> Group:

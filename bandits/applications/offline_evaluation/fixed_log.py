@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.alignment import index_of
 from ...io.tables.files import is_file, read_table
 from ...io.tables.frames import is_frame, pandas_frame
 from ...io.tables.logs import frame_of_feedback
@@ -37,6 +38,7 @@ class FixedLog:
         table: The table as it was read; None for a built-in log.
         design: Its units and strata; None if they were not looked for.
         kept: Which of the rows count, if strata leave some out. ``about`` and ``feedback`` then are of these alone.
+        index: The index of the user's pandas frame; None for any other log.
     """
 
     about: Mapping[str, Any]
@@ -48,6 +50,7 @@ class FixedLog:
     table: Table | None = None
     design: Design | None = None
     kept: IntArray | None = None
+    index: Any = None
 
     @property
     def arms(self) -> list[str]:
@@ -110,7 +113,8 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
         raw = rows.assign(**{name: table.as_written(name) for name in rows.columns if _holds_codes(table, name)})
-    return FixedLog(about, feedback, rows, raw, table.matrix(names) if names else None, numbered, table)
+    contexts = table.matrix(names) if names else None
+    return FixedLog(about, feedback, rows, raw, contexts, numbered, table, index=index_of(data))
 
 
 def _holds_codes(table: Table, name: str) -> bool:

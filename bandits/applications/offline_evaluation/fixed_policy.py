@@ -45,14 +45,15 @@ def evaluate_policy(
     Args:
         policy: A `Policy`, which stays as it is; a rule, which takes a row as a dict and returns an arm or a dict of
             the arms' probabilities; one such answer for all rows, or a list with one for each; or probabilities (n, K),
-            as an array or as a data frame whose columns are the arms.
+            as an array or as a data frame whose columns are the arms. A pandas Series or frame is matched to the
+            rows of the log by index.
         log: A file or data frame, as for `clicks`; ``environment("logged", ...)``; or ``bandit_feedback`` of ``obp``.
         action: Column with the arm that was shown, if it has no usual name.
         reward: Column with its reward, likewise.
         propensity: Column with the logging policy's probability of that arm, or "equal" or "shares".
         features: Columns for the reward model. None takes up to 10 suitable ones, or all of ``obp``'s context.
-        model: Reward model: a regressor or classifier of scikit-learn, of which a copy is fitted to each arm. Default:
-            logistic or ridge regressions.
+        model: Reward model: a regressor or classifier of scikit-learn, of which a copy is fitted to each arm, on
+            one core. Default: logistic or ridge regressions.
         folds: Number of folds for cross-fitting.
         arms: Names in the log of the policy's arms 0..K-1. Default: the names that a `Policy` has from its table;
             else the log's in ascending order, if they are numbers or the log is an environment.
@@ -60,7 +61,7 @@ def evaluate_policy(
         draws: Simulated choices for each row, if a `Policy` has no exact probabilities. Default: 3 to 100, by the
             length of the log.
         level: Two-sided confidence level.
-        seed: Seed of the folds.
+        seed: Seed of the folds, and of a ``model`` without a ``random_state``.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
         columns: The "unit" whose rows are not independent, such as a user, the "date" or a "stratum": see `clicks`.
 

@@ -6,7 +6,6 @@ arms share. Each of the d standardised features has a prior variance of 1 / d, s
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable
 from functools import partial
 from typing import Any
@@ -16,6 +15,7 @@ import numpy as np
 from ...analysis.statistics.regression import logistic, logistic_regression, ridge_regression
 from ...errors import BadParameter, in_one_line
 from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.seeding import reproducibly, seeded_clone
 from .estimators import is_binary
 
 
@@ -28,7 +28,7 @@ def cross_fitted(
     """
     binary = is_binary(reward)
     n_arms = int(action.max()) + 1
-    fit: Callable[..., FloatArray] = partial(_shrunk, binary) if model is None else partial(_by_arm, model)
+    fit: Callable[..., FloatArray] = partial(_shrunk, binary) if model is None else partial(_by_arm, model, seed)
     if model is not None:
         _check(model, binary)
     unit = np.arange(len(action)) if unit is None else unit
@@ -59,7 +59,7 @@ def _shrunk(
 
 
 def _by_arm(
-    model: Any, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
+    model: Any, seed: int, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
 ) -> FloatArray:
     """The predictions of a copy of the estimator for each arm; the mean where there is nothing to fit."""
     predicted = np.empty((len(new), n_arms))
@@ -68,22 +68,19 @@ def _by_arm(
         if x.shape[1] == 1 or len(np.unique(reward[mine])) < 2:
             predicted[:, k] = reward[mine].mean() if mine.any() else reward.mean()
             continue
-        fitted = _unfitted(model)
+        fitted = seeded_clone(model, seed)
         try:
-            fitted.fit(x[mine, :-1], reward[mine])
-            is_classifier = hasattr(fitted, "predict_proba")
-            predicted[:, k] = fitted.predict_proba(new[:, :-1])[:, 1] if is_classifier else fitted.predict(new[:, :-1])
+            with reproducibly(seed):
+                fitted.fit(x[mine, :-1], reward[mine])
+                if hasattr(fitted, "predict_proba"):
+                    predicted[:, k] = fitted.predict_proba(new[:, :-1])[:, 1]
+                else:
+                    predicted[:, k] = fitted.predict(new[:, :-1])
         except ValueError as error:
             raise BadParameter(f"model failed on an arm with {mine.sum():,} rows: {in_one_line(error)}") from error
     if not np.isfinite(predicted).all():
         raise BadParameter("model predicts NaN or infinity: pass another, or leave it out")
     return predicted
-
-
-def _unfitted(model: Any) -> Any:
-    if not hasattr(model, "__sklearn_clone__"):
-        return copy.deepcopy(model)
-    return model.__sklearn_clone__()
 
 
 def _check(model: Any, binary: bool) -> None:

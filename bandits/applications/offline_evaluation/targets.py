@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.alignment import aligned, index_of, is_default, is_reordering
 from ...io.tables.frames import is_frame, pandas_frame
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.specs import Spec
@@ -64,7 +65,9 @@ def target_of(policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: 
         policy = [policy(_Row(row)) for row in rows]
     elif isinstance(policy, str | int | np.number | Mapping):
         policy = [policy] * n
+    policy, remarks = _in_log_order(policy, log, "policy")
     target = _of_table(policy, log, arms)
+    target.remarks += remarks
     if len(target.probabilities) != n:
         raise BadParameter(f"policy must have a row for each of the log's {n:,}, got {len(target.probabilities):,}")
     total = target.probabilities.sum(axis=1, keepdims=True)
@@ -93,10 +96,6 @@ def _of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
         rows = [answer if isinstance(answer, Mapping) else {answer: 1.0} for answer in table]
         names = list(dict.fromkeys(arm for row in rows for arm in row))
         table = pd.DataFrame([[row.get(arm, 0.0) for arm in names] for row in rows], columns=pd.Index(names))
-    if isinstance(table, pd.Series | pd.DataFrame) and _is_reordered(table.index, log.raw.index):
-        raise BadParameter(
-            "policy has the log's index in another order: sort its rows as those of the log, or reset it"
-        )
     by_name = is_frame(table) and hasattr(table, "columns")
     if by_name and not isinstance(table, pd.DataFrame):
         table = pandas_frame(table)
@@ -117,9 +116,21 @@ def _of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
     return Target(_renamed([*table.columns], log, arms) if by_name else _numbered(array.shape[1], log, arms), found)
 
 
-def _is_reordered(index: Any, logged: Any) -> bool:
-    """Whether a pandas index has the log's labels in another order; the default one says nothing."""
-    return bool(not index.equals(logged) and index.tolist() != [*range(len(index))] and {*index} == {*logged})
+def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:
+    """Match a pandas Series or frame to the log's rows by index; a remark says so if that moves a row."""
+    own = index_of(values)
+    if own is None:
+        return values, []
+    index = log.rows.index if log.index is None else log.index
+    if is_default(index) and is_reordering(own, index):  # the log may have been shuffled likewise, and then reset
+        raise BadParameter(
+            f"{name} has the log's index in another order, and the log's only numbers its rows: match them by index "
+            "with .sort_index(), or by position with .reset_index(drop=True)"
+        )
+    matched = aligned(values, index, name, "the log")
+    if matched is values:
+        return values, []
+    return matched, [f"The rows of {name}= are matched to the log by index. To match by position, use .to_numpy()."]
 
 
 def _of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
@@ -140,12 +151,12 @@ def _of_served(policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contex
     if problem.n_places is not None or problem.budgets is not None:
         raise BadParameter("a Policy with slates or budgets cannot be evaluated: use one that chooses single arms")
     names = _numbered(problem.n_arms, log, arms, problem.arm_names)
+    contexts, remarks = _in_log_order(contexts, log, "contexts")
     if contexts is None:
         contexts = _contexts_for(policy, log)
     elif (got := len(contexts) if isinstance(contexts, Sized) else 1) != n:
         raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
     draws = int(np.clip(ALL_DRAWS // n, *DRAWS)) if draws is None else draws
-    remarks = []
     if policy.t:
         remarks.append(
             f"The policy has played {count(policy.t, 'round')}. If it learnt from rows of this log, the estimates are "

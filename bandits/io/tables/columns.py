@@ -184,7 +184,7 @@ def _usual(separator: str, numbers: _Numbers) -> str | None:
 
 
 def with_plain_types(frame: Any) -> Any:
-    """Categories, Arrow's and nullable types, decimals and dates, as the types that a table of NumPy's would have."""
+    """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has."""
     import pandas as pd
 
     return pd.DataFrame({name: _plain(frame[name]) for name in frame.columns}, index=frame.index)
@@ -193,6 +193,8 @@ def with_plain_types(frame: Any) -> Any:
 def _plain(column: Any) -> Any:
     import pandas as pd
 
+    if column.dtype.kind == "S":
+        column = column.astype(object)
     if column.dtype != object and (isinstance(column.dtype, np.dtype | pd.DatetimeTZDtype) or column.dtype == "str"):
         return column
     if isinstance(column.dtype, pd.CategoricalDtype):
@@ -202,6 +204,8 @@ def _plain(column: Any) -> Any:
         if kind == "decimal" or column.isna().any():
             return pd.Series(column.to_numpy(dtype=np.float64, na_value=np.nan), column.index)
         return pd.Series(column.to_numpy(), column.index).infer_objects()
+    if kind == "bytes":  # words, as scipy.io.arff, h5py and SAS files give them
+        return column.map(lambda word: word.decode(errors="backslashreplace"), na_action="ignore").infer_objects()
     if kind in ("date", "datetime", "datetime64"):
         if kind == "datetime":  # perhaps of several time zones
             column = column.map(lambda time: time.replace(tzinfo=None), na_action="ignore")

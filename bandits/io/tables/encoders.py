@@ -10,7 +10,9 @@ differences, unless a number lies within about 1e-16 of a rounding boundary.
 
 from __future__ import annotations
 
+import json
 import sys
+import warnings
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
@@ -31,7 +33,9 @@ PROBES = (
     "I can't log in to my account: error 404 since 3 May 2021. Please help! Grüße, 你好",
 )
 _GRID = 2.0**16
+_NO_LIMIT = 10**9  # tokens; a model that reads any text gives infinity or a huge number as its limit
 _FUNCTION = "function "
+_MODULE_CONFIGS = {"Transformer": "sentence_bert_config.json", "Pooling": "config.json", "Dense": "config.json"}
 _functions: dict[str, Encode] = {}
 
 
@@ -66,18 +70,39 @@ def same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
 
 
 def files_of(name: str) -> str | None:
-    """A text that changes with the files of a model, found without torch or the network; None if they are not here."""
+    """A text that changes with the files of a model, found without torch or the network; None unless all are here."""
     if name.startswith(_FUNCTION):
         return None
     if (folder := Path(name).expanduser()).is_dir():
         files = sorted(path for path in folder.resolve().rglob("*") if path.is_file())
         return str([(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in files])
     with suppress(ImportError, ValueError):
-        from huggingface_hub import try_to_load_from_cache
-
-        found = try_to_load_from_cache(name if "/" in name else f"sentence-transformers/{name}", "config.json")
-        return found if isinstance(found, str) else None  # the path has the revision
+        return _cached_files(name if "/" in name else f"sentence-transformers/{name}")
     return None
+
+
+def truncation_warning(encode: Encode, texts: Sequence[str]) -> str | None:
+    """Say how many texts are longer than a model reads; None if none is, or if the encoder is a user's function."""
+    return encode.truncation_warning(texts) if isinstance(encode, _Model) else None
+
+
+def _cached_files(repository: str) -> str | None:
+    """List the cached files that define a model of the hub, whose paths have its revision; None if one is missing.
+
+    sentence-transformers takes a file that is not cached for one that does not exist, and builds another model, such
+    as mean pooling. The cache knows the difference: it marks the files that the hub does not have.
+    """
+    from huggingface_hub import try_to_load_from_cache
+
+    modules = try_to_load_from_cache(repository, "modules.json")
+    needed = ["config.json"]  # of a plain transformer
+    if isinstance(modules, str):
+        needed = []
+        for module in json.loads(Path(modules).read_bytes()):
+            if file := _MODULE_CONFIGS.get(module["type"].rpartition(".")[2]):
+                needed.append(Path(module["path"], file).as_posix())
+    found = [modules, *(try_to_load_from_cache(repository, file) for file in needed)]
+    return None if None in found else str([path for path in found if isinstance(path, str)])
 
 
 @lru_cache(maxsize=2)
@@ -108,13 +133,54 @@ def _model(name: str, files: str | None) -> Encode:
     finally:
         if had_bars:
             logging.enable_progress_bar()
-    return partial(_rounded, model.double())
+    if files is None and _is_half_cached(name):  # the hub was asked, and did not answer
+        raise BadParameter(
+            f"encoder '{name}' is only partly downloaded, and the rest cannot be fetched: connect to the Hugging Face "
+            "hub once, or give the folder of the whole model"
+        )
+    return _Model(name, model.double())
 
 
-def _rounded(model: Any, texts: Sequence[str]) -> NDArray[np.float32]:
-    shown = len(texts) > 500 and sys.stderr.isatty()
-    vectors = model.encode(list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=shown)
-    return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
+def _is_half_cached(name: str) -> bool:
+    """Whether the cache has the transformer of a model, but not the files that say how its output is pooled."""
+    with suppress(ImportError, ValueError):
+        from huggingface_hub import try_to_load_from_cache
+
+        for repository in (name, f"sentence-transformers/{name}"):
+            if isinstance(try_to_load_from_cache(repository, "config.json"), str):
+                return _cached_files(repository) is None
+    return False
+
+
+class _Model:
+    """A sentence-transformers model as an `Encode`, with rounded output."""
+
+    def __init__(self, name: str, model: Any) -> None:
+        self._name = name
+        self._model = model
+
+    def __call__(self, texts: Sequence[str]) -> NDArray[np.float32]:
+        if tuple(texts) != PROBES and (warning := self.truncation_warning(texts)):
+            warnings.warn(warning, stacklevel=2)
+        shown = len(texts) > 500 and sys.stderr.isatty()
+        vectors = self._model.encode(
+            list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=shown
+        )
+        return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
+
+    def truncation_warning(self, texts: Sequence[str]) -> str | None:
+        """Say how many texts have more tokens than the model reads; None if none has."""
+        limit = self._model.max_seq_length
+        if limit is None or limit > _NO_LIMIT or not texts:
+            return None
+        tokens = self._model.tokenizer(list(texts), truncation=True, max_length=limit + 1)["input_ids"]
+        n_cut = sum(len(ids) > limit for ids in tokens)
+        if not n_cut:
+            return None
+        return (
+            f"encoder '{self._name}' reads only the first {limit:,} tokens of a text, which cuts {n_cut:,} of "
+            f"{len(texts):,}: shorten them, or take a model for longer texts"
+        )
 
 
 def _checked(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:

@@ -1,4 +1,4 @@
-"""File formats, detected by content: text, spreadsheets, JSON, Parquet and Feather, compressed or not.
+"""File formats, detected by content: text, spreadsheets, JSON, Parquet, Feather, ARFF, LIBSVM and NumPy, packed or not.
 
 Logs of other programs for bandits are tables, too: see `logs`.
 """
@@ -14,16 +14,22 @@ import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+import numpy as np
+
+from .arff import frame_of_arff, is_arff
 from .frames import pandas_frame
 from .json_files import frame_of_json
 from .layout import Head, head_of, is_empty
+from .libsvm import LABEL, frame_of_libsvm, is_libsvm
 from .logs import frame_of_log, is_arrays
 from .size import check_size
+from .table import Schema
 from .text import parse_text, rows_of_text
 from .text_encodings import in_utf8
 from .workbooks import ZIP, Sheet, is_workbook, sheets_of
 
 PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
+NPY = b"\x93NUMPY"  # the first bytes of what numpy.save writes
 PART = 1 << 24  # bytes that are unpacked at once
 CELL = 4  # bytes that a cell takes in text
 SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # files in the archive that a workbook is
@@ -40,6 +46,7 @@ class Raw(NamedTuple):
     remarks: Sequence[str] = ()
     texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
     percent: Any = None  # whether a spreadsheet shows each cell as a percentage
+    schema: Schema = Schema()
 
 
 def unpacked(content: bytes) -> bytes:
@@ -72,12 +79,19 @@ def raw_table(content: bytes, decimal: str | None) -> Raw:
     """Read a file that is not packed."""
     if is_arrays(content) and (log := frame_of_log(content)) is not None:
         return Raw(log[0])
+    if content.startswith(NPY):
+        return _saved_array(content)
     if (frame := _columnar(content)) is not None:
         return Raw(pandas_frame(frame))
     if is_workbook(content):
         return _first_sheet(content)
     content, encoding = in_utf8(content)
     remarks = [] if encoding is None else [f"read its letters as {encoding}"]
+    if is_arff(content):
+        frame, nominal = frame_of_arff(content)
+        return Raw(frame, remarks=remarks, schema=Schema(categories=tuple(nominal)))
+    if is_libsvm(content):
+        return Raw(frame_of_libsvm(content), schema=Schema(label=LABEL))
     if (log := frame_of_log(content)) is not None:
         return Raw(log[0], remarks=[*remarks, *log[1]])
     if MARKUP.match(content):
@@ -101,6 +115,22 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
         return rows_of_text(in_utf8(content)[0])
     rows = [] if frame is None else frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
+
+
+def _saved_array(content: bytes) -> Raw:
+    """Read a file of ``numpy.save``: a matrix, whose columns are called 1, 2, 3, or records with named fields."""
+    import pandas as pd
+
+    try:
+        array = np.load(io.BytesIO(content), allow_pickle=False)
+    except ValueError as error:
+        raise ValueError("it is an .npy file that is cut short or holds objects: save an array of numbers") from error
+    if array.dtype.names and array.ndim == 1:
+        return Raw(pd.DataFrame(array))
+    if array.ndim != 2:
+        raise ValueError(f"it holds an array of shape {array.shape}, expected rows and columns: save a matrix")
+    names = [str(c + 1) for c in range(array.shape[1])]
+    return Raw(pd.DataFrame(array), Head(names, first=0, named=False))
 
 
 def _columnar(content: bytes) -> Any:

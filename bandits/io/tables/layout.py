@@ -90,6 +90,16 @@ def unique(names: Sequence[str]) -> list[str]:
     return taken
 
 
+def words_of(name: str) -> list[str]:
+    """Split a name such as userId, User_ID or "user id" into its words."""
+    return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
+
+
+def phrase(name: object) -> str:
+    """Return the words of a name in lower case, with spaces between them."""
+    return " ".join(words_of(str(name))).casefold()
+
+
 def without_foot(frame: Any) -> tuple[Any, list[str]]:
     """A frame without empty rows, and without the totals and notes below it, which the remarks name."""
     rows, remarks = rows_of_data(frame)

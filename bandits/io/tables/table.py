@@ -7,7 +7,7 @@ import unicodedata
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -19,6 +19,18 @@ from .times import time_readings, times_in
 
 REMEDIES = {"features": ": encode it, or leave the column out", "rewards": ", such as 1 for a click and 0 for none"}
 YES = {"yes": 1.0, "y": 1.0, "true": 1.0, "t": 1.0, "no": 0.0, "n": 0.0, "false": 0.0, "f": 0.0}
+
+
+class Schema(NamedTuple):
+    """Roles of columns that a file's format declares.
+
+    Attributes:
+        label: The column with the labels, as in LIBSVM; None if the format has none.
+        categories: Columns of categories, even if these are numbers, as ARFF's nominal attributes.
+    """
+
+    label: str | None = None
+    categories: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, eq=False)
@@ -33,6 +45,7 @@ class Table:
         empty: Names of columns without a value; the frame does not have them.
         named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
         labels: For columns of numbers that were texts, a function that gives them `as_written`. Few are needed.
+        schema: Roles of columns that the file declares.
     """
 
     name: str
@@ -42,6 +55,7 @@ class Table:
     empty: tuple[str, ...] = ()
     named: bool = True
     labels: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
+    schema: Schema = field(default_factory=Schema)
 
     def __len__(self) -> int:
         return len(self.frame)
@@ -78,6 +92,16 @@ class Table:
                 f"it, or call the columns by their numbers: {names}"
             )
         raise BadParameter(f"{self.name} has no column '{name}': it has {names}")
+
+    def label_column(self, name: str | None, what: str) -> str:
+        """Return the name that the user gave, or else the one that the format declares; it holds ``what``."""
+        name = self.schema.label if name is None else name
+        if name is None:
+            raise BadParameter(
+                f"label is missing: name the column of {self.name} that holds the {what}, such as "
+                f"label='{self.frame.columns[-1]}'"
+            )
+        return name
 
     def column(self, name: str) -> Any:
         """A column as it is."""

@@ -123,14 +123,8 @@ def test_a_word_among_numbers_is_no_category(metals):
         predict(table, label="strength", features=["heat", "minutes"])
 
 
-@pytest.mark.parametrize(("count", "more"), [(60, 10), (50, 0)])
+@pytest.mark.parametrize(("count", "more"), [(60, 10), (50, 0), (40, 0)])
 def test_rows_that_it_did_not_ask_for_count_too(metals, count, more):
     table = metals[0]
     rows = [row - 1 for row in predict(table, label="strength", count=count).next]
     assert table.strength[rows].isna().sum() == len(rows) == more
-
-
-def test_beyond_the_budget_the_rest_of_the_design_is_named_as_such(metals):
-    result = predict(metals[0], label="strength", count=40)
-    assert 0 < len(result.next) <= 40
-    assert "budget of 40 rows is exceeded" in str(result)

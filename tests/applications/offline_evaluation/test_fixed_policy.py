@@ -12,6 +12,7 @@ import pytest
 from scipy import stats
 
 from bandits import Context, Policy, Problem, agent, environment, evaluate_policy
+from bandits.applications.offline_evaluation.arms import called
 from bandits.applications.offline_evaluation.estimators import Terms, estimate, mean_of
 from bandits.applications.offline_evaluation.reward_model import cross_fitted
 from bandits.errors import BadParameter
@@ -233,3 +234,27 @@ def test_a_policy_keeps_the_names_of_the_arms_of_its_table(tmp_path):
         evaluate_policy(policy, environment("logged", data=LOG.assign(action=LOG["action"].str.lower())))
     with pytest.raises(BadParameter, match=r"'B' is arm 1 of .* and arm 0 of the policy"):
         policy.play(environment("scored", data=table, scores=["A", "B"], features=["age"]), 1)
+
+
+def test_a_series_is_matched_to_the_log_by_its_index():
+    choices = LOG.apply(by_age, axis=1)
+    shuffled = LOG.sample(frac=1, random_state=1)
+    right = pytest.approx(ips_of(choices))
+    for policy in (choices, pd.get_dummies(choices), choices[::-1]):
+        result = evaluate_policy(policy, shuffled)
+        assert result.values["ips"].value == right
+        assert "matched to the log by index" in str(result)
+    later = LOG.set_axis(LOG.index + 5)
+    assert evaluate_policy(choices, later).values["ips"].value == right  # the default index counts positions
+    with pytest.raises(BadParameter, match="index of policy lacks the row 5 of the log"):
+        evaluate_policy(choices.set_axis(LOG.index + 6), later)
+
+
+def test_the_seed_fixes_a_random_reward_model():
+    forest = pytest.importorskip("sklearn.ensemble").ExtraTreesRegressor(2, max_depth=2)
+    first, second = (evaluate_policy(by_age, LOG, model=forest, folds=2).value for _ in range(2))
+    assert first == second
+
+
+def test_numbered_arms_of_a_log_without_header_are_called_arms():
+    assert [called("7", "1"), called("7", "ad"), called("red", "1")] == ["arm 7", "ad 7", "red"]

@@ -1,0 +1,55 @@
+"""Alignment of a pandas Series or data frame with the rows of a table, by their index."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ...errors import BadParameter
+
+
+def index_of(data: Any) -> Any:
+    """Return the index of a pandas Series or data frame, and None for anything else."""
+    import pandas as pd
+
+    return data.index if isinstance(data, pd.Series | pd.DataFrame) else None
+
+
+def is_default(index: Any) -> bool:
+    """Whether an index is 0, 1, 2 and so on, which pandas gives to rows without labels."""
+    import pandas as pd
+
+    return bool(index.equals(pd.RangeIndex(len(index))))
+
+
+def is_reordering(index: Any, other: Any) -> bool:
+    """Whether two indexes have the same labels, each once, in different orders."""
+    if len(index) != len(other) or index.equals(other):
+        return False
+    return bool(index.is_unique and other.is_unique and index.isin(other).all())
+
+
+def aligned(values: Any, index: Any, name: str, table: str) -> Any:
+    """Put the rows of a Series or data frame into the order of a table's index.
+
+    Args:
+        values: An entry for each row of the table. They are matched by position if they have no index, if the indexes
+            share no label, or if one is the default index and the other is no reordering of it.
+        index: The index of the table.
+        name: Name of the argument that holds the values, for messages.
+        table: What messages call the table.
+
+    Raises:
+        BadParameter: Both have labels, and a row of the table has no entry, or several.
+    """
+    own = index_of(values)
+    if own is None or own.equals(index) or not own.isin(index).any():
+        return values
+    if (is_default(own) or is_default(index)) and not is_reordering(own, index):
+        return values
+    remedy = f"give it the index of {table}, or match rows by position with .to_numpy()"
+    if not own.is_unique:
+        raise BadParameter(f"the index of {name} has {own[own.duplicated()].tolist()[0]!r} several times: {remedy}")
+    rows = own.get_indexer(index)
+    if (rows < 0).any():
+        raise BadParameter(f"the index of {name} lacks the row {index[rows < 0].tolist()[0]!r} of {table}: {remedy}")
+    return values.iloc[rows]

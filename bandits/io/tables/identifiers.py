@@ -1,0 +1,94 @@
+"""Row numbers and numeric identifiers, which are no features: in a table sorted by class they give the label away.
+
+A column is left out only if its name and its values agree. If only one of them suggests an identifier, as for a year
+or a dose that counts the rows, it stays a feature, and a note says so.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Sequence
+
+from ...errors import BadParameter
+from ...text.wording import some
+from .layout import numbers_rows, phrase
+from .table import Table
+
+FEW_ROWS = 20  # in which measurements may well be all different
+
+# These match the `phrase` of a name.
+ID_NAME = re.compile(
+    r"(?:.* )?(?:id|uid|identifier)(?: (?:number|no|nr))?|id .*"
+    r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
+)
+ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
+NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
+
+
+def without_identifiers(table: Table, names: Sequence[str], keep: Collection[str] = ()) -> tuple[list[str], str | None]:
+    """Choose the default features of a table.
+
+    Args:
+        table: The table.
+        names: Its columns without another role.
+        keep: Columns that the user gave a meaning, such as categories.
+
+    Returns:
+        The columns that are no identifiers, and a note on those that were left out or are in doubt, or None.
+
+    Raises:
+        BadParameter: All columns are identifiers.
+    """
+    candidates = [name for name in names if name not in keep and _holds_whole_numbers(table, name)]
+    identifiers = [name for name in candidates if _is_identifier(table, name)]
+    features = [name for name in names if name not in identifiers]
+    if identifiers and not features:
+        raise BadParameter(
+            f"{table.name} has no feature but the identifier '{identifiers[0]}': add a column of features, or name it "
+            "in features if it is a measurement"
+        )
+    doubtful = [name for name in candidates if name not in identifiers and _may_be_identifier(table, name)]
+    notes = []
+    if identifiers:
+        notes.append(f"Identifiers and row numbers are left out of the features: {_quoted(identifiers)}.")
+    if doubtful and len(features) > 1:
+        notes.append(
+            f"Used as quantities, but perhaps identifiers or row numbers: {_quoted(doubtful)}. To leave a column out, "
+            "name the others in features."
+        )
+    return features, " ".join(notes) or None
+
+
+def _holds_whole_numbers(table: Table, name: str) -> bool:
+    column = table.frame[name]
+    if column.dtype.kind == "f":
+        values = column.dropna().to_numpy()
+        return bool((values == values.round()).all())
+    return column.dtype.kind in "iu"
+
+
+def _is_identifier(table: Table, name: str) -> bool:
+    column = table.frame[name]
+    words = phrase(name)
+    if ID_NAME.fullmatch(words):
+        return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
+    if ROW_NUMBER_NAME.fullmatch(words):
+        return bool(column.is_unique)
+    return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and numbers_rows(column)
+
+
+def _may_be_identifier(table: Table, name: str) -> bool:
+    column = table.frame[name]
+    if ID_NAME.fullmatch(phrase(name)):
+        return bool(column.nunique() > 2)  # two codes are as good as an indicator
+    if len(column) <= FEW_ROWS:
+        return False
+    return numbers_rows(column) or (_is_first(table, name) and column.is_unique)
+
+
+def _is_first(table: Table, name: str) -> bool:
+    return bool(name == table.frame.columns[0])
+
+
+def _quoted(names: Sequence[str]) -> str:
+    return some([repr(name) for name in names], "and")

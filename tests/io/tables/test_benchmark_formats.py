@@ -1,0 +1,122 @@
+"""ARFF, LIBSVM and NumPy files, and words as bytes."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import sys
+
+import numpy as np
+import pandas as pd
+import pytest
+from scipy.io import arff
+
+from bandits import Streams, environment
+from bandits.errors import BadParameter
+from bandits.io.tables.files import read_table
+
+HEADER = """% Parts, measured
+@RELATION parts
+@attribute 'outer width' REAL
+@attribute grade {1, 2, 3}
+@attribute class {good,'not good'}
+
+@DATA
+"""
+DENSE = HEADER + "0,1,'not good'\n% a comment\n1.5,3,good\n?,2,good\n0.1,1,good\n"
+
+
+@pytest.fixture
+def saved(tmp_path):
+    def save(content):
+        file = tmp_path / "table"
+        file.write_bytes(content if isinstance(content, bytes) else content.encode())
+        return str(file)
+
+    return save
+
+
+def built(name, **parameters):
+    return environment(name, **parameters).build(Streams(0, 2))
+
+
+def test_arff_is_read_as_scipy_reads_it(saved):
+    theirs = read_table(pd.DataFrame(arff.loadarff(io.StringIO(DENSE))[0])).frame  # its words are bytes
+    assert theirs["class"].tolist() == ["not good", "good", "good", "good"]
+    for content in (DENSE, DENSE.replace("\n", "\r\n"), gzip.compress(DENSE.encode())):
+        pd.testing.assert_frame_equal(read_table(saved(content)).frame, theirs)
+
+
+def test_a_sparse_arff_row_omits_zeros_and_first_categories(saved):
+    sparse = HEADER + "{2 'not good'}\n{0 1.5, 1 3}\n{0 ?,1 2}\n{0 0.1}\n"
+    pd.testing.assert_frame_equal(read_table(saved(sparse)).frame, read_table(saved(DENSE)).frame)
+
+
+def test_arff_strings_have_either_quote(saved):
+    rows = ["plain,1", r"'it\'s, \"so\"', 2", '"Zoë\'s" ,3']
+    content = "@relation r\n@attribute text string\n@attribute n integer\n@data\n" + "\n".join(rows)
+    assert read_table(saved(content)).frame["text"].tolist() == ["plain", 'it\'s, "so"', "Zoë's"]
+
+
+def test_libsvm_has_a_label_and_a_column_for_each_index(saved):
+    pytest.importorskip("sklearn")
+    file = saved("# by hand\n+1 1:0.5 7:-2 \n-1 2:1e-3 # second\n-1\n")
+    frame = read_table(file).frame
+    assert frame.to_dict("list") == {"label": [1, -1, -1], "x1": [0.5, 0, 0], "x2": [0, 0.001, 0], "x7": [-2, 0, 0]}
+    with pytest.raises(BadParameter, match="LIBSVM file with a broken line"):
+        read_table(saved("1 3:1 2:1\n"))
+    with pytest.raises(BadParameter, match="several labels"):
+        read_table(saved("1,2 1:1 2:1\n"))
+
+
+def test_libsvm_says_what_to_install(saved, monkeypatch):
+    monkeypatch.setitem(sys.modules, "sklearn.datasets", None)
+    with pytest.raises(BadParameter, match=r"LIBSVM file, which needs scikit-learn: pip install.*\[data\]"):
+        read_table(saved("1 1:1 2:1\n"))
+
+
+def test_times_of_day_are_not_libsvm(saved):
+    assert "label" not in read_table(saved("1 12:30\n2 14:45\n3 15:10\n")).frame
+
+
+def as_npy(array):
+    np.save(file := io.BytesIO(), array)
+    return file.getvalue()
+
+
+def test_a_saved_matrix_of_rewards_is_played(saved):
+    rewards = np.array([[0.1, 0.9], [0.7, 0.2], [0.3, 0.4]])
+    played = built("reward_sequence", data=saved(as_npy(rewards)))
+    assert [played.step(t, np.arange(2)).reward.tolist() for t in (1, 2, 3)] == rewards.tolist()
+
+
+def test_saved_records_keep_their_names(saved):
+    records = np.array([(1.5, b"red"), (2.5, b"blue")], dtype=[("size", float), ("colour", "S4")])
+    assert read_table(saved(as_npy(records))).frame.to_dict("list") == {"size": [1.5, 2.5], "colour": ["red", "blue"]}
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (HEADER + "1,1\n", "ARFF row 1 has 2 cells, expected one for each of the 3"),
+        (HEADER + "1,1,good\n1,1,good,{5}\n", "ARFF row 2 has 4 cells"),
+        (HEADER + "{3 1}\n", "index 3, expected 0 to 2"),
+        (HEADER, "no rows"),
+        (HEADER.replace("@DATA", ""), "lacks the lines @attribute or @data"),
+        (HEADER.replace("REAL", "relational"), "relational attribute"),
+        (as_npy(np.zeros((2, 2, 2))), r"shape \(2, 2, 2\), expected rows and columns"),
+        (as_npy(np.array([[None]])), "holds objects"),
+    ],
+    ids=range(8),
+)
+def test_a_broken_file_gets_one_line(saved, content, message):
+    with pytest.raises(BadParameter, match=message):
+        read_table(saved(content))
+
+
+def test_words_as_bytes_are_categories_and_classes():
+    words = np.array([b"red", b"blue"] * 4)
+    for data in ({"data": pd.DataFrame({"x0": list(words), "y": list(words)}), "label": "y"}, {"data": (words, words)}):
+        played = built("classification", **data)
+        assert played.problem.arm_names == ("blue", "red")
+        assert "one-hot: x0" in played.note

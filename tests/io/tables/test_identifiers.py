@@ -1,0 +1,79 @@
+"""Row numbers and identifiers are no features, and pandas objects are matched to a table by index."""
+
+from __future__ import annotations
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Streams, environment, failures, predict
+from bandits.errors import BadParameter
+from bandits.io.tables.files import read_table
+from bandits.io.tables.identifiers import without_identifiers
+
+N = 60
+COUNTER = np.arange(1, N + 1)
+SCATTERED = 15_600_000 + 7 * np.random.default_rng(0).permutation(N)
+PLANTS = pd.DataFrame({"width": np.random.default_rng(1).normal(size=N), "kind": np.repeat([0, 1], N // 2)})
+
+
+def with_first(name, values):
+    return pd.concat([pd.Series(values, name=name), PLANTS], axis=1)
+
+
+def classification(**parameters):
+    return environment("classification", **parameters).build(Streams(0, 2))
+
+
+@pytest.mark.parametrize(
+    ("name", "values", "kept", "noted"),
+    [
+        ("rownames", COUNTER, False, True),
+        ("#", COUNTER, False, True),
+        ("1", COUNTER, False, True),
+        ("Unnamed: 0", SCATTERED, False, True),
+        ("CustomerId", SCATTERED * 1.0, False, True),
+        ("userid", np.minimum(COUNTER, 50), False, True),
+        ("store_id", COUNTER % 5, True, True),
+        ("dose", COUNTER, True, True),
+        ("atomic number", SCATTERED, True, True),
+        ("paid", SCATTERED // 14, True, False),
+        ("has_id", COUNTER % 2, True, False),
+        ("index", COUNTER / 7, True, False),
+    ],
+)
+def test_a_column_is_left_out_only_if_name_and_values_agree(name, values, kept, noted):
+    features, note = without_identifiers(read_table(with_first(name, values)), [name, "width"])
+    assert (name in features) == kept
+    assert (repr(name) in str(note)) == noted
+
+
+def test_a_table_plays_as_without_its_row_numbers_unless_they_are_named():
+    table = with_first("rownames", COUNTER)
+    played = classification(data=table, label="kind")
+    assert (played.observe(1) == classification(data=PLANTS, label="kind").observe(1)).all()
+    assert "left out of the features: 'rownames'" in played.note
+    assert classification(data=table, label="kind", features=["rownames", "width"]).problem.context.n_features == 3
+    assert classification(data=table, label="kind", categories=["rownames"]).problem.context.n_features == N + 2
+    with pytest.raises(BadParameter, match="no feature but the identifier 'rownames'"):
+        classification(data=table.drop(columns="width"), label="kind")
+
+
+def test_active_learning_leaves_them_out_too():
+    table = with_first("id", SCATTERED)
+    assert predict(table[["id", "width"]], count=9).next == predict(table[["width"]], count=9).next
+    assert "'id'" in failures(table, right="kind").note
+    assert environment("labels", data=table, label="kind").build(Streams(0, 2)).problem.arm_values.shape == (N, 1)
+
+
+def test_y_is_matched_to_x_by_index():
+    x, y = PLANTS[["width"]][::-1], PLANTS["kind"]
+
+    def digest(labels):
+        return environment("classification", data=(x, labels)).parameters["digest"]
+
+    assert digest(y.sample(frac=1, random_state=0)) == digest(y[::-1].to_numpy())
+    with pytest.warns(UserWarning, match="matched by position"):
+        assert digest(y) == digest(y.to_numpy())
+    with pytest.raises(BadParameter, match="index of y lacks the row 0 of X"):
+        digest(y.set_axis(COUNTER))
