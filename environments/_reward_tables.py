@@ -8,7 +8,9 @@ from functools import lru_cache
 import numpy as np
 
 from bandits.io.tables.files import read_table
+from bandits.io.tables.identifiers import counts_up, is_identifier
 from bandits.io.tables.layout import numbers_rows
+from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray
 
 __all__ = ["checked_interval", "reward_columns", "reward_range"]
@@ -21,13 +23,17 @@ def reward_columns(
     """The named columns of a table, or all, (n, K), and a note that names the arms; ``empty`` fills empty cells."""
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
-    if not columns and len(table) > 2 and (counters := [name for name in names if numbers_rows(table.frame[name])]):
+    if not columns and len(table) > 2 and (counters := [name for name in names if _may_number_rows(table, name)]):
         raise ValueError(f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]")
     values = np.stack([table.numbers(name, "rewards", empty=empty) for name in names], axis=1)
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
         raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
     shown = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
     return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
+
+
+def _may_number_rows(table: Table, name: str) -> bool:
+    return numbers_rows(table.frame[name]) or counts_up(table.frame[name]) or is_identifier(table, name)
 
 
 def checked_interval(interval: Sequence[float]) -> tuple[float, float]:

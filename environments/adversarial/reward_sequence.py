@@ -64,7 +64,7 @@ class RewardSequence(_Adversary):
 
     Args:
         rewards: The reward of every arm in every round, T lists of K numbers; or use ``data``.
-        data: A file or data frame with one row per round, in order.
+        data: A file, also of ``numpy.save``, or a data frame with one row per round, in order.
         columns: Its columns with the rewards of the arms. Default: all.
         repeat: How often the table is played, from top to bottom.
         interval: The range of rewards that agents are told. Default: [0, 1] if that holds them, else the table's.
@@ -107,6 +107,8 @@ class RewardSequence(_Adversary):
         """Fill in the digest of ``data``."""
         if callable(parameters.get("rewards")):
             raise ValueError("rewards is a function: make it an environment with @register_adversary(name, n_arms=...)")
+        if isinstance(parameters.get("data"), np.ndarray | list):
+            raise ValueError("data is for a file or a data frame: pass an array as rewards=")
         return with_digest(parameters)
 
     def begin(self, horizon: int) -> None:

@@ -71,6 +71,9 @@ class Labelled:
 def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """The ``resolve`` of `classification`: `with_embedding`, also for arrays and a data frame of rewards."""
     given = _as_frame(dict(parameters))
+    data = given.get("data")
+    if isinstance(data, str | Path) and str(data) not in BUILT_IN and not is_file(str(data)) and Path(data).is_file():
+        given["data"] = f"./{data}"  # LIBSVM's files, such as a9a, have no suffix
     matrix: Any = given.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         given["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}

@@ -77,6 +77,9 @@ def unpacked(content: bytes) -> bytes:
 
 def raw_table(content: bytes, decimal: str | None) -> Raw:
     """Read a file that is not packed."""
+    if is_arrays(content) and len((archive := zipfile.ZipFile(io.BytesIO(content))).namelist()) == 1:
+        check_size(archive.infolist()[0].file_size)
+        return _saved_array(archive.read(archive.namelist()[0]))
     if is_arrays(content) and (log := frame_of_log(content)) is not None:
         return Raw(log[0])
     if content.startswith(NPY):

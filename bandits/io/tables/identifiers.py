@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Sequence
+from typing import Any
+
+import numpy as np
 
 from ...errors import BadParameter
 from ...text.wording import some
@@ -39,8 +42,8 @@ def without_identifiers(table: Table, names: Sequence[str], keep: Collection[str
     Raises:
         BadParameter: All columns are identifiers.
     """
-    candidates = [name for name in names if name not in keep and _holds_whole_numbers(table, name)]
-    identifiers = [name for name in candidates if _is_identifier(table, name)]
+    candidates = [name for name in names if name not in keep]
+    identifiers = [name for name in candidates if is_identifier(table, name)]
     features = [name for name in names if name not in identifiers]
     if identifiers and not features:
         raise BadParameter(
@@ -59,16 +62,23 @@ def without_identifiers(table: Table, names: Sequence[str], keep: Collection[str
     return features, " ".join(notes) or None
 
 
-def _holds_whole_numbers(table: Table, name: str) -> bool:
-    column = table.frame[name]
+def counts_up(column: Any) -> bool:
+    """Whether a long column rises by 1 in every row, from any start."""
+    return len(column) > FEW_ROWS and _holds_whole_numbers(column) and bool((np.diff(column.to_numpy()) == 1).all())
+
+
+def _holds_whole_numbers(column: Any) -> bool:
     if column.dtype.kind == "f":
         values = column.dropna().to_numpy()
         return bool((values == values.round()).all())
     return column.dtype.kind in "iu"
 
 
-def _is_identifier(table: Table, name: str) -> bool:
+def is_identifier(table: Table, name: str) -> bool:
+    """Whether both the name and the values of a column are those of a numeric identifier or a row number."""
     column = table.frame[name]
+    if not _holds_whole_numbers(column):
+        return False
     words = phrase(name)
     if ID_NAME.fullmatch(words):
         return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
@@ -79,11 +89,11 @@ def _is_identifier(table: Table, name: str) -> bool:
 
 def _may_be_identifier(table: Table, name: str) -> bool:
     column = table.frame[name]
+    if not _holds_whole_numbers(column):
+        return False
     if ID_NAME.fullmatch(phrase(name)):
         return bool(column.nunique() > 2)  # two codes are as good as an indicator
-    if len(column) <= FEW_ROWS:
-        return False
-    return numbers_rows(column) or (_is_first(table, name) and column.is_unique)
+    return counts_up(column) or (len(column) > FEW_ROWS and _is_first(table, name) and column.is_unique)
 
 
 def _is_first(table: Table, name: str) -> bool:

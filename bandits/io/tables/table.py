@@ -159,7 +159,8 @@ class Table:
         bad = np.flatnonzero(~np.isfinite(values) if empty is None else np.isinf(values))
         if bad.size:
             value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
-            raise BadParameter(f"{where}, row {bad[0] + 1} is {value}, expected a finite number")
+            remedy = ": fill in or remove such rows, or leave the column out" if what == "features" else ""
+            raise BadParameter(f"{where}, row {bad[0] + 1} is {value}, expected a finite number{remedy}")
         return values if empty is None else np.where(np.isnan(values), empty, values)
 
     def vectors(self, name: str) -> FloatArray:

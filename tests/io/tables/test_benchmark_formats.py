@@ -86,8 +86,12 @@ def as_npy(array):
 
 def test_a_saved_matrix_of_rewards_is_played(saved):
     rewards = np.array([[0.1, 0.9], [0.7, 0.2], [0.3, 0.4]])
-    played = built("reward_sequence", data=saved(as_npy(rewards)))
-    assert [played.step(t, np.arange(2)).reward.tolist() for t in (1, 2, 3)] == rewards.tolist()
+    np.savez_compressed(archive := io.BytesIO(), rewards)
+    for content in (as_npy(rewards), archive.getvalue()):
+        played = built("reward_sequence", data=saved(content))
+        assert [played.step(t, np.arange(2)).reward.tolist() for t in (1, 2, 3)] == rewards.tolist()
+    with pytest.raises(BadParameter, match="pass an array as rewards="):
+        built("reward_sequence", data=rewards)
 
 
 def test_saved_records_keep_their_names(saved):

@@ -66,6 +66,12 @@ def test_active_learning_leaves_them_out_too():
     assert environment("labels", data=table, label="kind").build(Streams(0, 2)).problem.arm_values.shape == (N, 1)
 
 
+@pytest.mark.parametrize(("name", "values"), [("round", COUNTER + 100), ("Unnamed: 0", SCATTERED)])
+def test_a_row_number_is_no_arm(name, values):
+    with pytest.raises(BadParameter, match=f"'{name}' may number the rows"):
+        environment("reward_sequence", data=with_first(name, values)).build(Streams(0, 2))
+
+
 def test_y_is_matched_to_x_by_index():
     x, y = PLANTS[["width"]][::-1], PLANTS["kind"]
 
