@@ -21,6 +21,7 @@ import numpy as np
 
 from bandits.errors import BadParameter, in_one_line
 from bandits.numerics.arrays import zeros
+from bandits.numerics.seeding import reproducibly, reseed, seed_estimator
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
@@ -65,8 +66,11 @@ class Model:
         """Fit a new clone and try it; return what it raised."""
         from sklearn.base import is_classifier
 
-        self._estimator = estimator = estimator_of(self._text)
-        _seed(estimator, self._seed)
+        try:
+            self._estimator = estimator = estimator_of(self._text)
+        except ValueError as error:  # a file can hold a text that no declaration has checked
+            raise BadParameter(str(error)) from error
+        seed_estimator(estimator, self._seed)
         self._classifies = is_classifier(estimator)
         if self._classifies and len(self._values) > _MOST_CLASSES:
             raise BadParameter(
@@ -74,7 +78,8 @@ class Model:
                 "regressor"
             )
         try:
-            with warnings.catch_warnings(action="ignore"):  # most are about the few rows of early rounds
+            # most warnings are about the few rows of early rounds
+            with warnings.catch_warnings(action="ignore"), reproducibly(self._seed):
                 estimator.fit(x, self._values.searchsorted(reward) if self._classifies else reward)
                 if not np.isfinite(self(x[:1])).all():
                     return ValueError("its prediction is not finite")
@@ -83,20 +88,13 @@ class Model:
         return None
 
     def __call__(self, x: FloatArray) -> FloatArray:
+        """Predict, within a block of `reproducibly` that the caller has opened."""
+        reseed(self._seed)
         if not self._classifies:
             return np.ravel(self._estimator.predict(x))
         if hasattr(self._estimator, "predict_proba"):
             return np.asarray((self._estimator.predict_proba(x) * self._values).sum(axis=1))
         return np.asarray(self._values[np.ravel(self._estimator.predict(x))])
-
-
-def _seed(estimator: Any, seed: int) -> None:
-    """Set every ``random_state`` that is None, also in the steps of a pipeline and in splitters."""
-    parameters = estimator.get_params()
-    holders = [estimator, *(parameters[name] for name in sorted(parameters))]
-    for i, holder in enumerate(holders):
-        if getattr(holder, "random_state", 0) is None:
-            holder.random_state = (seed + i) % 2**31
 
 
 _alive: WeakValueDictionary[Any, Model] = WeakValueDictionary()  # by their data: a policy asks copies of its agent
@@ -170,7 +168,12 @@ class Oracle:
         """Write the predicted mean of every arm by each lane's replicate: x is (d, K, B) or (d, 1, B), out (K, B)."""
         if not np.isfinite(x).all():
             raise FloatingPointError("a feature is NaN or infinite: remove or impute it")
-        largest = np.where(self.high > self.low, self.high, np.where(self.high < self.low, 0.0, self.high + 1.0))
+        with reproducibly(0):  # each model sets its own seed
+            self._predict(x, out, replicate)
+
+    def _predict(self, x: FloatArray, out: FloatArray, replicate: IntArray | None) -> None:
+        # the optimistic extra reward of a model that is not usable: 0 before any reward, and 1 more while all are equal
+        largest = np.select([self.high > self.low, self.high < self.low], [self.high, 0.0], self.high + 1.0)
         for b in range(out.shape[1]):
             rows = np.ascontiguousarray(x[:, :, b].T)
             for m in range(len(self.pulls)):
@@ -194,7 +197,8 @@ class OraclePolicy(LinearPolicy):
 
     Args:
         oracle: A scikit-learn regressor or classifier in place of the ridge regression, as an object or as text:
-            ``"RandomForestRegressor(n_estimators=20)"``. Each model is a clone, seeded by the replication.
+            ``"RandomForestRegressor(n_estimators=20)"``. Each model is a clone, seeded by the replication. It runs in
+            the worker's own thread, whatever its ``n_jobs``.
         refit: Refit a model of the oracle when its data have grown by this share; 0 for after every reward.
 
     Attributes:

@@ -57,13 +57,18 @@ def reproducibly(seed: int) -> Iterator[None]:
     of_numpy = np.random.get_state(legacy=False)  # noqa: NPY002 - the global generator is the subject
     of_python = random.getstate()
     try:
-        np.random.seed(seed % 2**32)  # noqa: NPY002
-        random.seed(int(seed))
+        reseed(seed)
         with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
             yield
     finally:
         np.random.set_state(of_numpy)  # noqa: NPY002
         random.setstate(of_python)
+
+
+def reseed(seed: int) -> None:
+    """Seed the global generators again within `reproducibly`. For many calls, that is faster than a block each."""
+    np.random.seed(seed % 2**32)  # noqa: NPY002
+    random.seed(int(seed))
 
 
 def _is_estimator(value: Any) -> bool:

@@ -36,6 +36,8 @@ __all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_
 
 SpecKind = Literal["agent", "environment", "trial"]
 
+MAX_NESTING = 8  # agents in each other: the text of each level in a cell's key doubles the escapes of those inside
+
 
 @dataclass(frozen=True)
 class Spec:
@@ -67,10 +69,15 @@ class Spec:
 
         What fails is reported once the parameters are needed: a worker, or ``resume``, loads an experiment's file
         without the files that it names, and has its parameters from elsewhere.
+
+        Raises:
+            BadParameter: Agents are nested more than `MAX_NESTING` deep.
         """
         if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
             with suppress(UsageError):
                 vars(self)["given"] = _without_files(self)
+        if _nesting(self) > MAX_NESTING:
+            raise BadParameter(f"{self.kind} '{self.name}' nests agents more than {MAX_NESTING} deep: use fewer")
 
     @cached_property
     def parameters(self) -> dict[str, Any]:
@@ -333,6 +340,26 @@ def environment(name: str, **parameters: Any) -> Spec:
     return Spec("environment", name, parameters)
 
 
+def from_text(kind: SpecKind, text: str) -> Spec | None:
+    """Read a specification such as ``ucb1(c=1)``; return None if the text has another form.
+
+    Raises:
+        BadParameter: It is nested too deeply.
+    """
+    try:
+        name, parameters = read_call(text)
+    except BadParameter:
+        raise
+    except ValueError:
+        return None
+    return Spec(kind, name, parameters)
+
+
+def _nesting(spec: Spec) -> int:
+    """Return the largest number of specifications in each other, this one included."""
+    return 1 + max((_nesting(value) for value in spec.given.values() if isinstance(value, Spec)), default=0)
+
+
 def _without_files(spec: Spec) -> dict[str, Any]:
     """Apply the class's ``resolve``, if it has one, to what was given.
 
@@ -405,9 +432,8 @@ def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
         return value
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
         return Spec.from_json("agent", value)
-    if isinstance(value, str):
-        with suppress(ValueError):
-            return Spec("agent", *read_call(value))
+    if isinstance(value, str) and (inner := from_text("agent", value)):
+        return inner
     got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else repr(value)
     raise BadParameter(f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}")
 

@@ -23,8 +23,8 @@ from typing import Any
 from ..errors import BadParameter, UsageError, did_you_mean
 from .experiment import Experiment
 from .hints import coerced
-from .specs import Spec, SpecKind
-from .values import read_call
+from .specs import Spec, SpecKind, from_text
+from .sweeps import check_count
 
 REPLICATIONS = 100  # unless given, as in `simulate`
 
@@ -55,8 +55,8 @@ def read_study(path: Path) -> Experiment:
 def read_spec(kind: SpecKind, value: Any) -> Spec:
     """An agent or environment from text such as ``ucb1(c=1)``, or from a table of its name, title and parameters."""
     if isinstance(value, str):
-        with suppress(ValueError):
-            return Spec(kind, *read_call(value.strip()))
+        if spec := from_text(kind, value.strip()):
+            return spec
     elif _is_spec(value):
         given: dict[str, Any] = {key: read_spec("agent", v) if _is_spec(v) else v for key, v in value.items()}
         name = given.pop("name")
@@ -64,7 +64,7 @@ def read_spec(kind: SpecKind, value: Any) -> Spec:
         return Spec(kind, name, given) if title is None else Spec(kind, name, given).named(title)
     name, inside = ("ucb1", "c=1") if kind == "agent" else ("bernoulli", "means=[0.3, 0.6]")
     expected = f'a name, such as name = "{name}"' if isinstance(value, dict) else f"the form {name}({inside})"
-    raise BadParameter(f"an {kind} needs {expected}, got {value!r}")
+    raise BadParameter(f"an {kind} needs {expected}, got {value!r:.200}")
 
 
 def _is_spec(value: Any) -> bool:
@@ -98,12 +98,24 @@ class _Study:
         for key in study.smoke:
             with self._at("smoke", key):
                 study.shortened(**{key: study.smoke[key]})
+        self._count_sweeps()
         for keys, values in self._sweeps:
             with self._at("sweep", *keys):
                 study = study.sweep(".".join(keys), values)
                 for spec in (*study.environments, *study.agents):
                     self._checked(spec)
         return study
+
+    def _count_sweeps(self) -> None:
+        """Refuse sweeps that multiply to too many copies of one agent or environment, before any is expanded."""
+        copies: dict[str, int] = {}
+        for keys, values in self._sweeps:
+            target = ".".join(keys)
+            if isinstance(values, list) and "," not in target:  # a joint sweep may repeat values, and counts itself
+                name = target.partition(".")[0]
+                copies[name] = copies.get(name, 1) * len(values)
+                with self._at("sweep", *keys):
+                    check_count(target, copies[name])
 
     def _table(self, key: str) -> dict[str, Any]:
         table = self._data.get(key, {})

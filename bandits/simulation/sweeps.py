@@ -1,24 +1,34 @@
-"""Parameter sweeps: expand a specification into one copy for each value."""
+"""Parameter sweeps: expand a specification into one copy for each value. Copies are counted before they are made."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
+from itertools import islice, product
 from typing import Any
 
 from ..errors import BadParameter, did_you_mean
 from .specs import Spec, written
 
+MAX_CELLS = 20_000  # each has a file, and a row in every table
+
+Rows = Sequence[Mapping[str, Any]]  # of a sweep: each has a value for each target, ``name.parameter``
+
+_REMEDY = "sweep fewer values, or split them over several runs, which 'bandits show' reads together"
+
 
 def rows_of(target: str, values: Any) -> list[dict[str, Any]]:
-    """The `table` of a sweep, whose target may name several parameters with commas between them."""
-    listed = list(values) if _is_list(values) else []
+    """Return the rows of a sweep, whose target may name several parameters with commas between them."""
+    listed = list(islice(values, MAX_CELLS + 1)) if _is_list(values) else []
     if not listed:
         raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
+    if len(listed) > MAX_CELLS:
+        raise BadParameter(f"sweep of {target} has more values than the limit of {MAX_CELLS:,} cells: {_REMEDY}")
     return table([name.strip() for name in target.split(",")], listed)
 
 
 def table(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
-    """A value for each target, for each of the values of a sweep."""
+    """Return a row for each value of a sweep. Of several targets, each gets its entry, or all get the one value."""
     if len(targets) == 1:
         return [{targets[0]: value} for value in values]
     rows = [list(value) if _is_list(value) else [value] * len(targets) for value in values]
@@ -42,31 +52,89 @@ def check_targets(targets: Iterable[str], names: Collection[str], kinds: str, ex
             raise BadParameter(f"this experiment has no {kinds} '{name}'.{did_you_mean(name, names)}")
 
 
+def check_count(target: str, copies: int) -> None:
+    """Refuse a sweep that makes more agents, environments or trials than a run can have cells."""
+    if copies > MAX_CELLS:
+        raise BadParameter(
+            f"sweep of {target} makes {copies:,} combinations, but the limit is {MAX_CELLS:,}: {_REMEDY}"
+        )
+
+
+def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], agents: Sequence[Spec]) -> None:
+    """Refuse an experiment with more than `MAX_CELLS` pairs that are to play."""
+    if len(environments) * len(agents) <= MAX_CELLS:
+        return
+    playing = (pair for pair in product(environments, agents) if in_step(tied, *pair))
+    if next(islice(playing, MAX_CELLS, None), None):
+        raise BadParameter(
+            f"'{name}' has {len(agents):,} agents on {len(environments):,} environments, but the limit is "
+            f"{MAX_CELLS:,} pairs: {_REMEDY}"
+        )
+
+
+def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
+    """Return the `versions` of all specifications.
+
+    Raises:
+        BadParameter: They would be more than `MAX_CELLS`.
+    """
+    by_targets = Counter(_targets_of(spec, rows) for spec in specs)
+    copies = 0
+    for targets, count in by_targets.items():
+        copies += count * len({_hashable([row[target] for target in targets]) for row in rows})
+    check_count(", ".join(rows[0]), copies)
+    return [version for spec in specs for version in versions(spec, rows)]
+
+
 def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
-    """A declaration with the values that each row has for it or for ``*``; itself where rows are of others."""
-    parts = {target: target.partition(".")[::2] for target in rows[0]}
-    own = {target: p for target, (name, p) in parts.items() if name == spec.name or (name == "*" and spec.takes(p))}
-    if not own:
+    """Return a copy of a specification for each row; only itself if no target is its own or ``*``."""
+    targets = _targets_of(spec, rows)
+    if not targets:
         return [spec]
-    new = [spec.with_parameters(**{parameter: row[target] for target, parameter in own.items()}) for row in rows]
-    if len(parts) == 1:
-        return new
-    return [version for i, version in enumerate(new) if version not in new[:i]]  # rows may differ for others only
+    copies = [spec.with_parameters(**{target.partition(".")[2]: row[target] for target in targets}) for row in rows]
+    if len(rows[0]) == 1:
+        return copies
+    distinct: dict[Hashable, Spec] = {}  # the rows of a joint sweep may differ for other specifications only
+    for copy in copies:
+        distinct.setdefault(_hashable(copy), copy)
+    return list(distinct.values())
+
+
+def _targets_of(spec: Spec, rows: Rows) -> tuple[str, ...]:
+    """Return the targets of a sweep that are parameters of a specification."""
+    own = []
+    for target in rows[0]:
+        name, _, parameter = target.partition(".")
+        if name == spec.name or (name == "*" and spec.takes(parameter)):
+            own.append(target)
+    return tuple(own)
 
 
 def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
-    """Of declarations of a name that differ in parameters among the targets alone, the first; all others."""
-    distinct: list[Spec] = []
+    """Drop each specification that differs from an earlier one only in parameters among the targets."""
+    swept = {target.partition(".")[0] for target in targets}
+    seen = set()
+    distinct = []
     for spec in specs:
-        named = any(target.startswith(f"{spec.name}.") for target in targets)
-        peers = [other for other in distinct if (other.name, other.groups) == (spec.name, spec.groups)]
-        if not (named and _rest(spec, targets) in [_rest(other, targets) for other in peers]):
-            distinct.append(spec)
+        if spec.name in swept:
+            rest = {name: value for name, value in spec.given.items() if f"{spec.name}.{name}" not in targets}
+            key = (spec.name, spec.groups, _hashable(rest))
+            if key in seen:
+                continue
+            seen.add(key)
+        distinct.append(spec)
     return distinct
 
 
-def _rest(spec: Spec, targets: Sequence[str]) -> dict[str, Any]:
-    return {name: value for name, value in spec.given.items() if f"{spec.name}.{name}" not in targets}
+def _hashable(value: Any) -> Hashable:
+    """Return a stand-in that is equal for equal values, so that duplicates are found in linear time."""
+    if isinstance(value, Spec):
+        return (value.name, value.title, value.version, value.groups, _hashable(value.given))
+    if isinstance(value, Mapping):
+        return frozenset((key, _hashable(item)) for key, item in value.items())
+    if isinstance(value, list | tuple):
+        return tuple(map(_hashable, value))
+    return value if isinstance(value, Hashable) else id(value)
 
 
 def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:

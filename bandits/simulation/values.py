@@ -5,18 +5,39 @@ from __future__ import annotations
 import ast
 import hashlib
 import json
+import keyword
 import math
+import re
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from functools import singledispatch
 from typing import Any
 
 import numpy as np
 
+from ..errors import BadParameter
 from ..text.wording import shortened
+
+MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
+
+_TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flatter one"
+# a quoted string, which stays as it is, or else all that stands between two delimiters
+_STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[,])[^=,()\[\]{}'"]++(?=[,)\]])""")
+_PATH_OR_LABEL = re.compile(r"[\w.~/](?:[\w.~/\\@ -]|:(?=[/\\]))*+")
 
 
 def plain(value: Any) -> Any:
-    """JSON-ready copy: arrays, tables of pandas and tuples to lists, NumPy scalars to Python's."""
+    """Return a JSON-ready copy: arrays, pandas tables and tuples become lists, NumPy scalars become Python's.
+
+    Raises:
+        BadParameter: The value is nested more than `MAX_DEPTH` levels deep, or contains itself.
+    """
+    return _plain(value, 0)
+
+
+def _plain(value: Any, depth: int) -> Any:
+    if depth > MAX_DEPTH:
+        raise BadParameter(_TOO_DEEP)
     if hasattr(value, "to_numpy"):
         value = value.to_numpy()
     if isinstance(value, np.ndarray):
@@ -24,11 +45,11 @@ def plain(value: Any) -> Any:
     if isinstance(value, np.generic):
         return value.item()
     if isinstance(value, Mapping):
-        return {str(k): plain(v) for k, v in value.items()}
+        return {str(k): _plain(v, depth + 1) for k, v in value.items()}
     if isinstance(value, set | frozenset):
-        return sorted((plain(v) for v in value), key=repr)
+        return sorted((_plain(v, depth + 1) for v in value), key=repr)
     if isinstance(value, Iterable) and not isinstance(value, str):
-        return [plain(v) for v in value]
+        return [_plain(v, depth + 1) for v in value]
     return value
 
 
@@ -80,34 +101,87 @@ def short(value: Any) -> str:
     return shortened(value, 100) if isinstance(value, str) else str(value)
 
 
-def read_call(text: str) -> tuple[str, dict[str, Any]]:
-    """A name, and the parameters in brackets behind it.
+def parse(text: str) -> ast.expr:
+    """Parse the text of an agent, environment or estimator. Whatever walks the tree can rely on its limited depth.
 
     Raises:
-        ValueError: The text has another form.
+        SyntaxError: The text is no expression.
+        BadParameter: It is nested more than `MAX_DEPTH` levels deep.
+    """
+    try:
+        tree = ast.parse(text, mode="eval").body
+    except (RecursionError, MemoryError):  # the parser's own limits
+        raise BadParameter(_TOO_DEEP) from None
+    except SyntaxError as error:
+        if "too many nested" in error.msg:
+            raise BadParameter(_TOO_DEEP) from None
+        raise
+    level: list[ast.AST] = [tree]
+    for _ in range(MAX_DEPTH):
+        children = (child for node in level for child in ast.iter_child_nodes(node))
+        level = [child.value if isinstance(child, ast.keyword) else child for child in children]
+    if level:
+        raise BadParameter(_TOO_DEEP)
+    return tree
+
+
+def read_call(text: str) -> tuple[str, dict[str, Any]]:
+    """Read a name and the parameters in brackets behind it. Words, paths and inner calls need no quotes.
+
+    Example:
+        >>> read_call("classification(data=../data/plants-2.csv, label=class)")
+        ('classification', {'data': '../data/plants-2.csv', 'label': 'class'})
+
+    Raises:
+        ValueError: The text has another form; a `BadParameter` if it is nested too deeply.
     """
     if "(" not in text:
         return text, {}
+    call = _call_in(text) or _call_in(_STRING_OR_VALUE.sub(_quoted, text))
+    if call is None:
+        raise ValueError(text)
+    return call
+
+
+def _call_in(text: str) -> tuple[str, dict[str, Any]] | None:
+    """Return the name and parameters of a call in Python's syntax; None for any other text."""
     try:
-        match ast.parse(text, mode="eval").body:
+        match parse(text):
             case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
                 return name, {str(key.arg): _literal(key.value) for key in keywords}
-    except (SyntaxError, TypeError, RecursionError, MemoryError):  # the last two: nested too deeply
+    except BadParameter:
+        raise
+    except (SyntaxError, TypeError, ValueError):
         pass
-    raise ValueError(text)
+    return None
+
+
+def _quoted(match: re.Match[str]) -> str:
+    """Put quotes around a value that is a path or a label, and that Python would not read as a name or a number."""
+    value = match[0].strip()
+    if not _PATH_OR_LABEL.fullmatch(value) or not any(map(str.isalpha, value)) or value in ("True", "False", "None"):
+        return match[0]
+    if all(word.isidentifier() and not keyword.iskeyword(word) for word in value.split(".")):
+        return match[0]
+    with suppress(ValueError):
+        float(value)
+        return match[0]
+    return repr(value)
 
 
 def _literal(value: ast.expr) -> Any:
-    """A number, a list and the like; a word, or a name with its own parameters, may stand without quotes."""
+    """Return a number, a list and the like. A name or a call is kept as text, for the parameter that takes it."""
     if isinstance(value, ast.List):
         return [_literal(item) for item in value.elts]
     if isinstance(value, ast.Dict) and all(value.keys):
         return {_literal(key): _literal(item) for key, item in zip(value.keys, value.values, strict=True) if key}
-    if isinstance(value, ast.Attribute) and isinstance(value.value, ast.Name):  # such as flowers.csv
-        return ast.unparse(value)
     if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
         return json.loads(value.id)
-    if isinstance(value, ast.Name | ast.Call):
-        read_call(text := ast.unparse(value))
-        return text
+    if _is_name(value.func if isinstance(value, ast.Call) else value):
+        return ast.unparse(value)
     return ast.literal_eval(value)
+
+
+def _is_name(node: ast.expr) -> bool:
+    """Whether it is a word, or words with dots such as ``flowers.csv``."""
+    return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and _is_name(node.value))

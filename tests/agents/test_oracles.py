@@ -156,7 +156,7 @@ def test_cells_without_an_oracle_keep_their_keys(name):
         ({"oracle": "Ridge(alpa=1)"}, "alpa"),
         ({"oracle": "Ridge(alpha=1 + 1)"}, "only estimators and literals"),
         ({"oracle": "pathlib.Path()"}, "no known estimator"),
-        ({"oracle": "make_pipeline(Ridge(), memory='cache')"}, "would load pickles"),
+        ({"oracle": "make_pipeline(Ridge(), memory='cache')"}, "may not set memory"),
         ({"oracle": make_pipeline(FunctionTransformer(lambda x: x), Ridge())}, "cannot be stored, <lambda>"),
         ({"oracle": "Ridge(alpha=-1)"}, "cannot be fitted.*'alpha'"),
         ({"oracle": "DummyClassifier", "refit": 1}, "use a regressor"),

@@ -109,7 +109,7 @@ def test_sweeps_may_be_joint_and_may_give_what_is_required(tmp_path):
         (START + '[[agents]]\nname = "ucb1"\nseed = 1', "move it above all tables"),
         (START + "[[agents]]\nc = 1", "line 3: an agent needs a name"),
         (START + "agents = []", "line 3: agents is empty"),
-        (START + "agents = [\"ucb1(c=open('made', 'w'))\"]", "line 3: an agent needs the form ucb1(c=1)"),
+        (START + "agents = [\"ucb1(c=open('made', 'w'))\"]", "line 3: agent 'ucb1': c must be a number"),
         (START, "has no agents"),
         (START + "agents = [ucb1]", "not valid TOML: Invalid value (at line 3"),
     ],

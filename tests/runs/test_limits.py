@@ -19,8 +19,8 @@ STUDY = Experiment(name="coins", environments=[COINS], agents=[agent("ucb1")], h
 
 
 def test_too_many_cells():
-    swept = STUDY.sweep("ucb1.c", np.arange(1, 20_002).tolist())
-    with pytest.raises(BadParameter, match=r"20,001 .* 20,000"):
+    swept = STUDY.sweep("ucb1.c", np.arange(1, 10_002).tolist()).sweep("bernoulli.delay", [0, 1])
+    with pytest.raises(BadParameter, match=r"20,000"):
         swept.plan()
 
 

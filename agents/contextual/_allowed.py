@@ -1,0 +1,250 @@
+"""The allow-list of oracle texts: the one place that decides what a text may name, call and set.
+
+A text comes from the command line, a study file, a run folder or a saved policy, so it is data. It may hold:
+
+- classes: estimators, Gaussian process kernels and splitters of scikit-learn; estimators of an installed package that
+  depends on scikit-learn, by their path; subclasses of ``BaseEstimator`` that the program or a plug-in has defined;
+- functions: ``make_pipeline``, feature scores, ufuncs such as ``np.log1p``, and the `DISTRIBUTIONS` of a random search;
+- numbers, booleans and None, for any parameter;
+- strings, only for parameters that choose among options or label steps. A path, an address or a command is a string,
+  so no parameter that takes one can be set, whatever its name.
+
+Every key of a dictionary counts as a parameter: ``{"step__memory": [...]}`` in a grid is judged as ``memory=...``. A
+number cannot start processes either, because models are fitted within `bandits.numerics.seeding.reproducibly`.
+
+Classes of the program or of a plug-in are trusted, as its agents are: parameters of their own take any string.
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+import sys
+from collections.abc import Collection, Iterator, Mapping
+from functools import cache
+from importlib import import_module, metadata, util
+from typing import Any
+
+import numpy as np
+
+from bandits.errors import did_you_mean, in_one_line
+from bandits.text.installing import import_of_extra
+
+MAX_CHARACTERS = 100_000
+MAX_NESTING = 8  # estimators in each other: scikit-learn's own checks take a time that is exponential in this
+MAX_PARTS = 200  # estimators, kernels, splitters and distributions in one text
+
+DISTRIBUTIONS = ("beta", "expon", "gamma", "geom", "lognorm", "loguniform", "norm", "poisson", "randint", "uniform")
+
+_OPTIONS_OF_SCIKIT_LEARN = """
+    activation affinity algorithm alpha_H assign_labels bandwidth batch_size beta_loss bisecting_strategy
+    categorical_features categories chain_method class_weight cluster_method cluster_selection_method compute_full_tree
+    contamination copy covariance covariance_type criterion cv decision_function_shape density direction
+    discrete_features dissimilarity drop dtype dual early_stopping eigen_solver eigen_tol encode ensemble error_score
+    extrapolation feature_name_combiner feature_names_out features fit_algorithm fun gamma gcv_mode handle_missing
+    handle_unknown importance_getter imputation_order increasing init init_params initial_strategy input_type
+    interaction_cst iterated_power k kernel knots l1_ratios learning_method learning_rate link linkage loss max_features
+    max_resources max_samples method metric min_resources mode multi_class n_candidates n_components
+    n_features_to_select n_init neighbors_algorithm norm normalized_stress optimizer order out_of_bounds outlier_label
+    output_distribution param path_method penalty power_iteration_normalizer precompute priors probability
+    quantile_method refit remainder resource response_method rotation scoring selection shrinkage shuffle smooth solver
+    sparse splitter stack_method store_centers strategy svd_method svd_solver target_type threshold transform_algorithm
+    use_legacy_attributes voting weight_concentration_prior_type weights whiten whiten_solver
+"""
+_OPTIONS_OF_KERNELS = """
+    alpha_bounds constant_value_bounds gamma_bounds length_scale_bounds noise_level_bounds periodicity_bounds
+    sigma_0_bounds
+"""
+_OPTIONS_OF_OTHER_PACKAGES = """
+    booster boosting boosting_type data_sample_strategy device device_type eval_metric feature_selector grow_policy
+    importance_type k_features kind kind_sel monotone_constraints multi_strategy normalize_type objective sample_type
+    sampling_method sampling_strategy tree_method updater
+"""  # LightGBM, XGBoost, imbalanced-learn, mlxtend
+OPTIONS = frozenset((_OPTIONS_OF_SCIKIT_LEARN + _OPTIONS_OF_KERNELS + _OPTIONS_OF_OTHER_PACKAGES).split())
+_STEP_LISTS = frozenset({"estimators", "steps", "transformer_list", "transformers"})  # their strings are labels
+_OPTION = re.compile(r"[\w.:*+-]*")
+
+
+# --- names
+
+
+def named(name: str) -> Any:
+    """Return the class or function of this name.
+
+    Raises:
+        ValueError: A text may not name it.
+    """
+    known = known_names()
+    if name in known:
+        return known[name]
+    base = import_module("sklearn.base").BaseEstimator
+    module, _, last = name.rpartition(".")
+    found = _imported(module, last) if module else _defined(base, name)
+    if isinstance(found, type) and issubclass(found, base):
+        return found
+    raise ValueError(
+        f"oracle names '{name:.80}', which is no known estimator.{did_you_mean(last, known)} Give one of another "
+        "installed package by its path, and load a file with your own as a plug-in"
+    )
+
+
+@cache
+def known_names() -> dict[str, Any]:
+    """Return the classes and functions of scikit-learn, NumPy and SciPy that a text may name."""
+    import_of_extra("sklearn", "data")
+    from scipy import stats
+    from sklearn import feature_selection, model_selection, pipeline, utils
+    from sklearn.gaussian_process import kernels
+
+    known: dict[str, Any] = {f"np.{name}": value for name, value in vars(np).items() if isinstance(value, np.ufunc)}
+    known |= {f"scipy.stats.{name}": getattr(stats, name) for name in DISTRIBUTIONS}
+    known |= {name: getattr(feature_selection, name) for name in feature_selection.__all__}
+    known |= {name: value for name, value in vars(model_selection).items() if hasattr(value, "get_n_splits")}
+    known |= {cls.__name__: cls for cls in _subclasses(kernels.Kernel) if cls.__module__ == kernels.__name__}
+    return known | dict(utils.all_estimators()) | {"make_pipeline": pipeline.make_pipeline}
+
+
+@cache
+def builds_on_scikit_learn(package: str) -> bool:
+    """Whether a package is installed and depends on scikit-learn, also optionally. A text may import no other."""
+    if package in ("sklearn", "numpy", "scipy", "bandits", "builtins"):
+        return False
+    required = (metadata.requires(name) or () for name in _distributions().get(package, ()))
+    return any(line.replace("_", "-").startswith("scikit-learn") for lines in required for line in lines)
+
+
+@cache
+def _distributions() -> Mapping[str, list[str]]:
+    return metadata.packages_distributions()
+
+
+def _imported(module: str, name: str) -> Any:
+    """Return an attribute of a module of another package, or None. Its scripts are not imported: that runs them."""
+    if "__" in module or not builds_on_scikit_learn(module.partition(".")[0]):
+        return None
+    parts = module.split(".")
+    try:
+        for length in range(1, len(parts) + 1):
+            path = ".".join(parts[:length])
+            if length > 1 and path not in sys.modules and not _may_hold(path, name):
+                return None
+            import_module(path)
+    except ImportError as error:
+        raise ValueError(f"oracle names {module}.{name}, which cannot be imported: {in_one_line(error)}") from error
+    return getattr(sys.modules[module], name, None)
+
+
+def _may_hold(module: str, name: str) -> bool:
+    """Whether a module that is not imported yet is a package, or its source defines a class of this name."""
+    spec: Any = util.find_spec(module)
+    if spec is None:
+        return False
+    return spec.submodule_search_locations is not None or f"class {name}(" in (spec.loader.get_source(module) or "")
+
+
+def _defined(base: type, name: str) -> Any:
+    """Return the latest subclass of this name, or None: a notebook defines a class again when its cell is rerun."""
+    return {cls.__name__: cls for cls in _subclasses(base)}.get(name)
+
+
+def _subclasses(base: Any) -> Iterator[Any]:
+    for cls in base.__subclasses__():
+        yield cls
+        yield from _subclasses(cls)
+
+
+# --- calls and their arguments
+
+
+def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[str, Any]) -> None:
+    """Refuse a call that a text may not make, before it is made.
+
+    Raises:
+        ValueError: The target is a function that may only be passed on, or an argument is not allowed.
+        TypeError: The arguments do not fit the signature.
+    """
+    if isinstance(target, np.ufunc) or name.startswith("scipy.stats."):
+        if not all(isinstance(value, int | float | np.number) for value in (*arguments, *keywords.values())):
+            raise ValueError(f"oracle may call {name} only with numbers, as in {name}(1)")
+        return
+    if not isinstance(target, type) and name != "make_pipeline":
+        raise ValueError(f"oracle may not call {name}: pass it on without brackets, as in SelectKBest(f_regression)")
+    signature = inspect.signature(target)
+    given = dict(signature.bind_partial(*arguments).arguments) | dict(keywords)
+    free = _free_names(target, list(_estimators_in(given)))
+    for parameter, value in given.items():
+        _check_value(parameter, value, free)
+
+
+def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
+    """Refuse the strings, at any depth of a value, that its parameter may not take."""
+    if "=" in parameter or (isinstance(value, str) and not _takes(parameter, value, free)):
+        raise ValueError(
+            f"oracle may not set {parameter:.40}={value!r:.60}: a stored text sets only numbers and known options, "
+            "never a path. Leave it out, or set it inside an estimator class of your own"
+        )
+    if isinstance(value, dict):
+        for key, item in value.items():
+            is_label = not isinstance(key, str) or parameter == "scoring"  # of a class, or of a score
+            _check_value(parameter if is_label else key, item, free)
+    elif isinstance(value, list | tuple):
+        for item in value:
+            _check_value(parameter, item, free)
+
+
+def _takes(parameter: str, string: str, free: Collection[str]) -> bool:
+    """Whether a parameter, or a key such as ``step__parameter``, may take a string.
+
+    No ``=`` reaches a library in a name or a value: some join their parameters into a line, and parse that again.
+    """
+    name = parameter.rpartition("__")[2]
+    if name in free:
+        return True
+    if name in _STEP_LISTS:
+        return "=" not in string
+    return name in OPTIONS and _OPTION.fullmatch(string) is not None
+
+
+def _free_names(target: Any, parts: list[Any]) -> set[str]:
+    """Return the names that take any string in a call: parameters of the user's own classes, and labels of steps.
+
+    A search sets parameters of parts that other entries of its grid may have replaced by then. So a name is free only
+    if no part, at any depth, can have it from a library.
+    """
+    kinds = [target, *map(type, parts)]
+    of_libraries = [
+        parameter
+        for kind in kinds
+        for origin in getattr(kind, "__mro__", [kind])
+        if _is_of_a_library(origin)
+        for parameter in _own_parameters(origin)
+    ]
+    names = set(inspect.signature(target).parameters)
+    if all(parameter.kind != parameter.VAR_KEYWORD for parameter in of_libraries):  # else one takes every name
+        names.update(key for part in parts for key in part.get_params())
+    return names - {parameter.name for parameter in of_libraries}
+
+
+def _estimators_in(value: Any) -> Iterator[Any]:
+    """Yield the estimators and kernels of a value, at any depth."""
+    if isinstance(value, dict):
+        value = list(value.values())
+    if isinstance(value, list | tuple):
+        for item in value:
+            yield from _estimators_in(item)
+    elif hasattr(value, "get_params"):
+        yield value
+        yield from _estimators_in(value.get_params(deep=False))
+
+
+def _is_of_a_library(target: Any) -> bool:
+    package = target.__module__.partition(".")[0]
+    return package == "sklearn" or builds_on_scikit_learn(package)
+
+
+@cache
+def _own_parameters(target: Any) -> tuple[inspect.Parameter, ...]:
+    """Return the parameters of a function, or those of a constructor that a class does not inherit."""
+    if isinstance(target, type) and "__init__" not in vars(target):
+        return ()
+    return tuple(inspect.signature(target).parameters.values())

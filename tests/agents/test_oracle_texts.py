@@ -1,0 +1,187 @@
+"""The allow-list of oracle texts, their limits, and the seeds of what they build."""
+
+from __future__ import annotations
+
+import sys
+
+import numpy as np
+import pytest
+from scipy import stats
+from sklearn.base import BaseEstimator, RegressorMixin
+from sklearn.ensemble import BaggingRegressor
+from sklearn.linear_model import Ridge, RidgeCV
+from sklearn.model_selection import RandomizedSearchCV, RepeatedKFold
+from sklearn.pipeline import Pipeline
+from sklearn.utils import all_estimators
+from sklearn.utils._param_validation import StrOptions
+
+from bandits import Context, Policy, Problem, agent
+from bandits.agents.contextual import _allowed
+from bandits.agents.contextual._estimators import text_of
+from bandits.agents.contextual._oracle import Model
+from bandits.applications.serving import file
+from bandits.errors import BadParameter, PolicyFileError
+
+PIPE = "make_pipeline(StandardScaler(), Ridge())"
+CACHING = f"GridSearchCV({PIPE}, {{'memory': ['models']}}, cv=2)"
+
+
+class Remembering(RegressorMixin, BaseEstimator):
+    """An estimator of a user, one of whose parameters has the name of a pipeline's."""
+
+    def __init__(self, flavour="plain", memory=None):
+        self.flavour = flavour
+        self.memory = memory
+
+
+class Open(RegressorMixin, BaseEstimator):
+    def __init__(self, **options):
+        pass
+
+
+class OwnPipeline(Pipeline):
+    pass
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        CACHING,
+        f"RandomizedSearchCV({PIPE}, [{{'ridge__alpha': [1]}}, {{'memory': (models,)}}])",
+        f"GridSearchCV(BaggingRegressor({PIPE}), {{'estimator__memory': ['models']}})",
+        f"GridSearchCV(GridSearchCV({PIPE}, {{}}), {{'param_grid': [{{'memory': ['models']}}]}})",
+        "GridSearchCV(Pipeline([('m', Ridge())]), {'m': [make_pipeline(Ridge(), memory='models')]})",
+        "GridSearchCV(Pipeline([('memory', Ridge())]), {'memory': ['passthrough']})",
+        f"GridSearchCV(Pipeline([('m', Remembering())]), {{'m': [{PIPE}], 'm__memory': ['models']}})",
+        "OwnPipeline([('m', Ridge())], memory='models')",
+        "make_pipeline(FeatureAgglomeration(memory='models'), Ridge())",
+        "make_pipeline(FunctionTransformer(make_pipeline, kw_args={'memory': 'models'}), Ridge())",
+        "make_pipeline(CountVectorizer(input='filename'), Ridge())",
+        "GridSearchCV(Ridge(), {}, pre_dispatch='2**n_jobs')",
+        "GridSearchCV(Ridge(), {'output_file': ['out']})",
+        "Ridge(solver='auto output=/a/file')",
+        "GridSearchCV(Ridge(), {'output=file tol': [1]})",
+    ],
+)
+def test_a_text_sets_no_path_at_any_depth(text):
+    with pytest.raises(ValueError, match="may not set"):
+        text_of(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("make_pipeline(Ridge(), memory=b'models')", "only estimators and literals"),
+        ("make_pipeline(Ridge(), **{'memory': 'models'})", "only estimators and literals"),
+        ("GridSearchCV(Ridge(), {'solver': {'svd'}})", "only estimators and literals"),
+        ("Ridge(alpha=mutual_info_regression([[1]], [1], n_jobs=9))", "may not call"),
+        ("Ridge(alpha=np.add([1], [2]))", "only with numbers"),
+        ("BaggingRegressor(" * 8 + "Ridge()" + ")" * 8, "more than 8 deep"),
+        ("Ridge(alpha=" + "-" * 900 + "1)", "more than 32 levels"),
+        ("a" + ".a" * 2000, "more than 32 levels"),
+        ("make_pipeline(" + "Ridge(), " * 200 + ")", "201 parts"),
+        ("RidgeCV([" + "1, " * 40_000 + "])", "limit is 100,000"),
+    ],
+    ids=lambda value: value[:30],
+)
+def test_other_forms_and_huge_texts_are_refused(text, message):
+    with pytest.raises(ValueError, match=message):
+        text_of(text)
+
+
+def test_an_object_has_the_limits_of_its_text():
+    estimator = Ridge()
+    for _ in range(40):
+        estimator = BaggingRegressor(estimator)
+    with pytest.raises(ValueError, match="more than 8 deep"):
+        text_of(estimator)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "RandomForestRegressor(max_features='sqrt', n_jobs=-1)",
+        f"GridSearchCV(estimator={PIPE}, param_grid={{'ridge__solver': ['svd'], 'standardscaler': ['passthrough']}})",
+        "GridSearchCV(estimator=Ridge(), param_grid={}, refit='fit', scoring={'fit': 'r2'})",
+        "Pipeline(steps=[('by column', ColumnTransformer(transformers=[('a/b', 'drop', [0])])), ('m', Ridge())])",
+        "GaussianProcessRegressor(kernel=RBF(length_scale_bounds='fixed'))",
+        "Remembering(flavour='of my own', memory='long')",
+        "GridSearchCV(estimator=Remembering(), param_grid={'flavour': ['sweet', 'sour']})",
+    ],
+)
+def test_options_labels_and_parameters_of_own_classes_keep_their_text(text):
+    assert text_of(text) == text
+
+
+def test_every_option_of_scikit_learn_is_allowed():
+    for name, cls in all_estimators():
+        for parameter, constraints in getattr(cls, "_parameter_constraints", {}).items():
+            if any(isinstance(c, StrOptions) for c in constraints) and not name.endswith(("Vectorizer", "Hasher")):
+                assert parameter in {*_allowed.OPTIONS, "random_state"}, name
+
+
+def test_no_name_is_free_beside_a_library_class_that_takes_every_name(monkeypatch):
+    monkeypatch.setattr(_allowed, "_is_of_a_library", lambda kind: kind is Open or "sklearn" in kind.__module__)
+    with pytest.raises(ValueError, match="may not set m__output"):
+        text_of("GridSearchCV(Pipeline([('output', 'drop'), ('m', Open())]), {'m__output': ['file']})")
+
+
+def test_a_script_of_another_package_is_not_imported(tmp_path, monkeypatch):
+    package = tmp_path / "boosters"
+    package.mkdir()
+    (package / "__init__.py").touch()
+    (package / "script.py").write_text("raise SystemExit('ran')")
+    (package / "models.py").write_text("from sklearn.linear_model import Ridge\nclass Booster(Ridge): pass")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(_allowed, "builds_on_scikit_learn", lambda name: name == "boosters")
+    for text in ("boosters.script.Booster", "boosters.script.deeper.Booster"):
+        with pytest.raises(ValueError, match="no known estimator"):
+            text_of(text)
+    assert "boosters.script" not in sys.modules
+    assert text_of("boosters.models.Booster(2)") == "boosters.models.Booster(alpha=2)"
+
+
+@pytest.mark.parametrize("where", ["parameters", "state"])
+def test_a_saved_policy_passes_the_same_list(where, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    policy = Policy(agent("squarecb", oracle=PIPE), Problem(n_arms=2, context=Context(n_features=1, per_arm=False)))
+    policy.learn(np.arange(8.0)[:, None], [0, 1] * 4, np.arange(8.0))
+    policy.save("policy.npz")
+    facts, arrays = file.read("policy.npz")
+    if where == "state":
+        facts["values"]["oracle/text"] = CACHING
+    else:
+        facts["agent"][where]["oracle"] = CACHING
+    file.write("policy.npz", facts, arrays)
+    with pytest.raises((PolicyFileError, BadParameter), match="may not set memory"):
+        Policy.load("policy.npz").act([0.5])
+    assert not (tmp_path / "models").exists()
+
+
+def test_splitters_distributions_and_ranges_are_stored():
+    assert text_of(RidgeCV(cv=RepeatedKFold(n_splits=2))) == "RidgeCV(cv=RepeatedKFold(n_splits=2))"
+    search = RandomizedSearchCV(Ridge(), {"alpha": stats.loguniform(0.01, b=1), "max_iter": range(1, 3)})
+    grid = "{'alpha': scipy.stats.loguniform(0.01, b=1), 'max_iter': [1, 2]}"
+    assert text_of(search) == f"RandomizedSearchCV(estimator=Ridge(), param_distributions={grid})"
+    assert text_of(text_of(search).replace("scipy.stats.", "")) == text_of(search)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "make_pipeline(SelectKBest(mutual_info_regression, k=1), Ridge())",
+        "GridSearchCV(Pipeline([('m', Ridge())]), {'m': [ExtraTreeRegressor(max_depth=1)]}, cv=2)",
+        "RandomizedSearchCV(Ridge(), {'alpha': loguniform(0.1, 100)}, n_iter=1, cv=2)",
+    ],
+)
+def test_a_model_depends_on_its_seed_and_not_on_the_global_generator(text):
+    random = np.random.default_rng(0)
+    x = random.integers(0, 3, (30, 6)).astype(float)
+    reward = random.integers(0, 2, 30).astype(float)
+
+    def predicted(seed: int, state: int) -> bytes:
+        np.random.seed(state)
+        return Model(text, seed, x, reward)(x).tobytes()
+
+    assert len({predicted(1, state) for state in range(4)}) == 1
+    assert len({predicted(seed, 0) for seed in range(4)}) > 1
