@@ -17,29 +17,36 @@ _SHARE = 0.8  # of the memory, for the arrays of all workers: the rest is for Py
 
 
 def check_memory(label: str, environment: Environment, agent: Agent, workers: int) -> None:
-    """Refuse a cell if so many workers cannot each hold what was built for the least batch.
+    """Refuse a cell if so many workers cannot each hold the arrays of the smallest batch.
+
+    Args:
+        label: The cell, for the message.
+        environment: Its environment, built for the smallest batch.
+        agent: Its agent, built for the same batch.
+        workers: Processes that will share this machine's memory.
 
     Raises:
-        BadParameter: They cannot.
+        BadParameter: The memory is too small.
     """
     problem = environment.problem
-    if problem.n_arms * (problem.n_learners or 1) * (problem.context.n_features if problem.context else 1) < _FEW:
+    n_features = problem.context.n_features if problem.context else 1
+    if problem.n_arms * (problem.n_learners or 1) * n_features < _FEW:
         return
     needed = _bytes_of((environment, agent))
-    there = memory()
+    available = memory()
     needs = f"{label} needs {file_size(needed)} of memory"
     remedy = "use fewer arms, features or learners"
-    if needed > there:
-        raise BadParameter(f"{needs}, but this machine has {file_size(there)}: {remedy}")
-    if workers > (fit := max(1.0, _SHARE * there / max(needed, 1))):
+    if needed > available:
+        raise BadParameter(f"{needs}, but this machine has {file_size(available)}: {remedy}")
+    if workers > (fit := max(1.0, _SHARE * available / max(needed, 1))):
         raise BadParameter(
-            f"{needs} in each of {workers} workers, but this machine has {file_size(there)}: use --workers "
+            f"{needs} in each of {workers} workers, but this machine has {file_size(available)}: use --workers "
             f"{int(fit)}, or {remedy}"
         )
 
 
 def _bytes_of(holder: Any) -> int:
-    """Of the arrays below an object. Views of one array count once, and files that are mapped not at all."""
+    """Return the size of the arrays in an object. Views of one array count once, memory-mapped files not at all."""
     arrays = (leaf.value for leaf in leaves(holder) if isinstance(leaf.value, np.ndarray))
     owners = (array.base if isinstance(array.base, np.ndarray) else array for array in arrays)
     return sum({id(owner): owner.nbytes for owner in owners if not isinstance(owner, np.memmap)}.values())

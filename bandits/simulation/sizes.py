@@ -18,7 +18,7 @@ MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
 
 
 def common(name: str, replications: Any, seed: Any) -> dict[str, Any]:
-    """The fields that experiments of both kinds have."""
+    """Check the fields that bandit and neural experiments share, and return the numbers among them."""
     if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", name):
         raise BadParameter(f"an experiment's name must consist of letters, digits, _ . and -, got {name!r}")
     return {
@@ -28,7 +28,7 @@ def common(name: str, replications: Any, seed: Any) -> dict[str, Any]:
 
 
 def log_spaced(horizon: int, count: int) -> tuple[int, ...]:
-    """``min(count, horizon)`` distinct rounds up to the horizon, evenly spaced in log t as far as integers allow."""
+    """Return ``min(count, horizon)`` distinct rounds up to the horizon, as even in log t as integers allow."""
     if count < 1:
         raise BadParameter(f"checkpoints must be at least 1, got {count}")
     rounds = [1]
@@ -40,7 +40,7 @@ def log_spaced(horizon: int, count: int) -> tuple[int, ...]:
 
 
 def declared(kind: str, specs: Any, experiment: str) -> tuple[Spec, ...]:
-    """Agents, environments or trials as a tuple, each declared with the function of its kind."""
+    """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
     declared = tuple(specs) if isinstance(specs, Iterable) and not isinstance(specs, str) else (specs,)
     if not declared:
         raise BadParameter(f"experiment '{experiment}' has no {kind}s: give it at least one")
@@ -63,15 +63,15 @@ def _shared_title(specs: Sequence[Spec]) -> str | None:
 
 
 def whole(name: str, value: Any, low: int, high: int) -> int:
-    """A whole number of any integer type, bool excluded, within bounds."""
-    number = None if isinstance(value, bool | np.bool_) or not hasattr(value, "__index__") else operator.index(value)
-    if number is None or not low <= number <= high:
+    """Return a value of any integer type but bool as an int, if it lies from ``low`` to ``high``."""
+    is_integer = hasattr(value, "__index__") and not isinstance(value, bool | np.bool_)
+    if not is_integer or not low <= operator.index(value) <= high:
         raise BadParameter(f"{name} must be a whole number from {low} to {high}, got {value!r}")
-    return number
+    return operator.index(value)
 
 
 def read_checkpoints(asked: Any) -> int | tuple[int, ...]:
-    """How many rounds to record, or which; that they lie within the horizon is checked where they are resolved."""
+    """Return the number or the list of checkpoints. `Experiment.recorded_rounds` compares them with the horizon."""
     if isinstance(asked, Iterable) and not isinstance(asked, str):
         return tuple(whole("a checkpoint", t, 1, MAX_HORIZON) for t in asked)
     return whole("checkpoints", asked, 1, MAX_HORIZON)

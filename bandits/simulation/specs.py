@@ -10,6 +10,9 @@ contents when the declaration is made. So the run does not need the file later, 
 
 A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. It
 can also be given as text, ``"ucb1(c=1)"``. Its parameters, defaults and version count like those of the outer one.
+
+Parameters that a class lists in ``naming_parameters``, such as the names of arms, change no result. They are stored,
+but are no part of keys and labels.
 """
 
 from __future__ import annotations
@@ -24,8 +27,8 @@ from functools import cached_property
 from typing import Any, Literal
 
 from ..errors import BadParameter, BanditsError, UsageError, did_you_mean, location_of, with_location
+from ..interfaces import SupportsLogExport, SupportsRecommendation, SupportsResolve, supports
 from ..numerics.streams import Streams
-from ..protocol import method
 from ..registry import Entry, find, lookup
 from .classes import constructor_advice, former_versions, keywords, known_hints, type_hints
 from .delays.schedule import Arrivals
@@ -104,9 +107,22 @@ class Spec:
 
     @property
     def identity(self) -> list[Any]:
-        """What the key of a cell says of it."""
+        """Its part of a cell's key: name, parameters and versions."""
+        identity = [self.name, self._without_names(self.declared)]
         versions = [entry.version for entry in self.entries]
-        return [self.name, self.declared, *(versions if max(versions) > 1 else [])]  # the first says nothing of them
+        if max(versions) > 1:  # so that cells of the first version keep their keys
+            identity += versions
+        return identity
+
+    def _without_names(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Leave out the ``naming_parameters`` of its class."""
+        naming = self._class_attribute("naming_parameters")
+        return {name: value for name, value in parameters.items() if name not in naming}
+
+    def _class_attribute(self, name: str) -> tuple[str, ...]:
+        """Return a list of parameters that its class declares; empty also if the class is not registered yet."""
+        entry = find(self.kind, self.name)
+        return tuple(getattr(entry and entry.target, name, ()))
 
     @property
     def entries(self) -> list[Entry]:
@@ -126,13 +142,13 @@ class Spec:
 
     @property
     def _inner(self) -> dict[str, Spec]:
-        """Those of its parameters that are agents."""
+        """The agents among its parameters, by the names of these."""
         names = _agent_keywords(self._entry.target)
         return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
     @property
     def arrivals(self) -> Arrivals | None:
-        """When rewards of an environment arrive; None for at once."""
+        """The delays of an environment's feedback; None if it is immediate."""
         own = keywords(self._entry.target)
         return Arrivals.of({name: value for name, value in self.parameters.items() if name not in own})
 
@@ -144,22 +160,22 @@ class Spec:
     @property
     def gives_answers(self) -> bool:
         """Whether it is a best-arm identification agent, which stops and recommends an arm."""
-        return method(self._entry.target, "answer") is not None
+        return supports(self._entry.target, SupportsRecommendation)
 
     @property
     def label(self) -> str:
         """The title, or the name with the parameters that were given: ``ucb1(c=4)``."""
         if self.title is not None:
             return self.title
-        return f"{self.name}({inside(self.given)})" if self.given else self.name
+        shown = self._without_names(self.given)
+        return f"{self.name}({inside(shown)})" if shown else self.name
 
     @property
     def full_label(self) -> str:
         """Like `label`, with every number of every list."""
         if self.title is not None:
             return self.title
-        full = {name: v.full_label if isinstance(v, Spec) else json.dumps(written(v)) for name, v in self.given.items()}
-        return _call(self.name, full)
+        return _call(self.name, {name: _in_full(value) for name, value in self._without_names(self.given).items()})
 
     def named(self, title: str) -> Spec:
         """Return a copy with a title for tables, figures and reports: ``environment(...).named("E12")``.
@@ -206,12 +222,13 @@ class Spec:
 
         A parameter among the ``alternatives`` of the class replaces the others of these.
         """
-        entry = find(self.kind, self.name)
-        alternatives = set(getattr(entry and entry.target, "alternatives", ()))
+        alternatives = set(self._class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         changed = {**self.changed, **changes}
-        title = self.title and f"{self.title.removesuffix(f'({inside(self.changed)})')}({inside(changed)})"
+        title = self.title
+        if title:
+            title = title.removesuffix(f"({inside(self.changed)})") + f"({inside(changed)})"
         return dataclasses.replace(self, given={**kept, **changes}, title=title, changed=changed)
 
     def late(self, **arrivals: Any) -> Spec:
@@ -238,9 +255,9 @@ class Spec:
         """
         entry = self._entry
         own = keywords(entry.target)
-        parameters = {
-            name: tuple(v) if isinstance(v, list) else v for name, v in self.parameters.items() if name in own
-        }
+        parameters = {name: value for name, value in self.parameters.items() if name in own}  # without the delays
+        # tuples, so that a constructor cannot change the declaration's own lists
+        parameters |= {name: tuple(value) for name, value in parameters.items() if isinstance(value, list)}
         try:
             return entry.target(*arguments, **parameters)
         except BanditsError as error:
@@ -260,15 +277,15 @@ class Spec:
 
     def bandit_feedback(self) -> dict[str, Any]:
         """Export the log of an environment such as ``logged`` in the format of the package ``obp``."""
-        export = method(self.build(Streams()), "bandit_feedback") if self.kind == "environment" else None
-        if export is None:
+        built = self.build(Streams()) if self.kind == "environment" else None
+        if not supports(built, SupportsLogExport):
             raise BadParameter(f"{self.kind} {self.label} has no log to export: use environment('logged', data=...)")
-        return dict(export())
+        return dict(built.bandit_feedback())
 
     def as_json(self) -> dict[str, Any]:
         """The declaration as plain data, for `from_json`."""
         declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
-        with suppress(UsageError):  # whoever plays it says what is wrong
+        with suppress(UsageError):  # the mistake is reported when it is played
             declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
         optional = {"title": self.title, "version": self.version, "groups": list(self.groups) or None}
         return declared | {name: value for name, value in optional.items() if value is not None}
@@ -290,8 +307,13 @@ short.register(Spec, lambda spec: spec.label)
 def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
     """Refuse a declaration that says more than this version understands: it would play something else.
 
+    Args:
+        data: The stored declaration.
+        known: The fields that this version reads.
+        what: Its subject, for the message.
+
     Raises:
-        BadParameter: It does.
+        BadParameter: It has another field.
     """
     if unknown := sorted(data.keys() - set(known)):
         raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
@@ -368,10 +390,11 @@ def _without_files(spec: Spec) -> dict[str, Any]:
         BadParameter: A file cannot be read, or an object is not what it should be.
     """
     target = spec._entry.target
-    resolve = method(target, "resolve") or dict
     try:
-        given = {name: plain(value) for name, value in resolve(spec.given).items()}
-        given = given if spec.kind != "environment" or "delay" in keywords(target) else Arrivals.resolve(given)
+        resolved = target.resolve(spec.given) if supports(target, SupportsResolve) else spec.given
+        given = {name: plain(value) for name, value in resolved.items()}
+        if spec.kind == "environment" and "delay" not in keywords(target):  # else the name means something of its own
+            given = Arrivals.resolve(given)
     except (ValueError, TypeError) as error:
         raise BadParameter(f"{spec.kind} '{spec.name}': {error}") from error
     return given | {name: _as_agent(spec, name, given[name]) for name in _agent_keywords(target) if name in given}
@@ -380,7 +403,8 @@ def _without_files(spec: Spec) -> dict[str, Any]:
 def _resolve(spec: Spec) -> dict[str, Any]:
     """Check given parameters against the constructor's keyword-only ones and fill in the defaults."""
     target = spec._entry.target
-    accepted, hints = keywords(target), known_hints(target)
+    accepted = keywords(target)
+    hints = known_hints(target)
     if spec.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
         late = {name: p for name, p in keywords(Arrivals).items() if name not in accepted}
         accepted = accepted | {name: p for name, p in late.items() if name in spec.given}
@@ -394,13 +418,15 @@ def _resolve(spec: Spec) -> dict[str, Any]:
                 f"{spec.kind} '{spec.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
             )
     resolved = {}
-    then = {} if spec.defaults is None else {**getattr(target, "former_defaults", {}), **spec.defaults}
+    stored_defaults = {}  # a declaration from a file goes on with the defaults of its time
+    if spec.defaults is not None:
+        stored_defaults = {**getattr(target, "former_defaults", {}), **spec.defaults}
     for name, parameter in accepted.items():
         where = f"{spec.kind} '{spec.name}': {name}"
         if name in spec.given:
             resolved[name] = coerced(plain(spec.given[name]), hints.get(name, Any), where)
-        elif name in then and then[name] != written(parameter.default):
-            resolved[name] = coerced(then[name], hints.get(name, Any), where)
+        elif name in stored_defaults and stored_defaults[name] != written(parameter.default):
+            resolved[name] = coerced(stored_defaults[name], hints.get(name, Any), where)
         elif parameter.default is parameter.empty:
             raise BadParameter(f"{spec.kind} '{spec.name}' needs the parameter '{name}'")
         else:
@@ -410,7 +436,8 @@ def _resolve(spec: Spec) -> dict[str, Any]:
             del resolved[name]
     for name in resolved.keys() & _agent_keywords(target):
         if inner := _as_agent(spec, name, resolved[name]):
-            resolved[name], _ = inner, inner.parameters  # its mistakes show with those of the outer one
+            resolved[name] = inner
+            _ = inner.parameters  # its mistakes show with those of the outer one
     try:
         json.dumps(written(resolved))
     except (TypeError, ValueError) as error:
@@ -421,12 +448,18 @@ def _resolve(spec: Spec) -> dict[str, Any]:
 
 
 def _agent_keywords(target: Any) -> list[str]:
-    """Parameters whose values are agents."""
+    """Return the names of the parameters that take agents."""
     return [name for name, hint in known_hints(target).items() if Spec in options(hint)]
 
 
 def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
-    """An agent from a `Spec`, from text, or from what `Spec.as_json` wrote; None if the parameter is optional."""
+    """Return the value of a parameter that takes an agent.
+
+    Args:
+        outer: The specification that has the parameter.
+        parameter: Its name.
+        value: A `Spec`, a text, or the output of `Spec.as_json`; None if the parameter is optional.
+    """
     optional = type(None) in options(type_hints(outer._entry.target)[parameter])
     if (value is None and optional) or (isinstance(value, Spec) and value.kind == "agent"):
         return value
@@ -434,12 +467,16 @@ def _as_agent(outer: Spec, parameter: str, value: Any) -> Spec | None:
         return Spec.from_json("agent", value)
     if isinstance(value, str) and (inner := from_text("agent", value)):
         return inner
-    got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else repr(value)
+    got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
     raise BadParameter(f"{outer.kind} '{outer.name}': {parameter} must be an agent, such as ucb1(c=1.0), got {got}")
 
 
+def _in_full(value: Any) -> str:
+    return value.full_label if isinstance(value, Spec) else json.dumps(written(value))
+
+
 def _spelt_out(spec: Spec) -> str:
-    """An agent with all its parameters, as text that `read_call` reads."""
+    """Return an agent with all its parameters, as text that `read_call` reads."""
     return _call(spec.name, {name: repr(value) for name, value in sorted(spec.declared.items())})
 
 

@@ -53,15 +53,16 @@ def read_study(path: Path) -> Experiment:
 
 
 def read_spec(kind: SpecKind, value: Any) -> Spec:
-    """An agent or environment from text such as ``ucb1(c=1)``, or from a table of its name, title and parameters."""
+    """Read an agent or environment from text such as ``ucb1(c=1)``, or from a table of name, title and parameters."""
     if isinstance(value, str):
         if spec := from_text(kind, value.strip()):
             return spec
     elif _is_spec(value):
-        given: dict[str, Any] = {key: read_spec("agent", v) if _is_spec(v) else v for key, v in value.items()}
+        given: dict[str, Any] = value | {key: read_spec("agent", v) for key, v in value.items() if _is_spec(v)}
         name = given.pop("name")
         title = given.pop("title", None)
-        return Spec(kind, name, given) if title is None else Spec(kind, name, given).named(title)
+        spec = Spec(kind, name, given)
+        return spec if title is None else spec.named(title)
     name, inside = ("ucb1", "c=1") if kind == "agent" else ("bernoulli", "means=[0.3, 0.6]")
     expected = f'a name, such as name = "{name}"' if isinstance(value, dict) else f"the form {name}({inside})"
     raise BadParameter(f"an {kind} needs {expected}, got {value!r:.200}")
@@ -94,7 +95,8 @@ class _Study:
         for key in (key for key in _FIELDS if key in given):
             with self._at(key):
                 study = study.replace(**{key: given[key]})
-                _ = study.recorded_rounds if key in ("checkpoints", "every") else None
+                if key in ("checkpoints", "every"):
+                    _ = study.recorded_rounds  # checks them against the horizon
         for key in study.smoke:
             with self._at("smoke", key):
                 study.shortened(**{key: study.smoke[key]})
@@ -125,7 +127,7 @@ class _Study:
         return table
 
     def _fields(self, table: Mapping[str, Any], keys: Keys, known: Sequence[str]) -> dict[str, Any]:
-        """The values of a table as `Experiment` takes them."""
+        """Convert the values of a table to fields of `Experiment`."""
         given = {}
         for key, value in table.items():
             with self._at(*keys, key):
@@ -137,9 +139,14 @@ class _Study:
                     raise BadParameter(f"tied must be lists of tables, got {value!r}: a joint sweep sets it for you")
                 given[key] = coerced(value, _TYPES[key], key) if key in _TYPES else value
             if key in _KINDS:
-                entries = {(i,): item for i, item in enumerate(value)} if isinstance(value, list) else {(): value}
-                given[key] = [self._spec(_KINDS[key], item, (*keys, key, *i)) for i, item in entries.items()]
+                given[key] = self._specs(_KINDS[key], value, (*keys, key))
         return given
+
+    def _specs(self, kind: SpecKind, value: Any, keys: Keys) -> list[Spec]:
+        """Read a list of agents or environments; a single one needs no list."""
+        if not isinstance(value, list):
+            return [self._spec(kind, value, keys)]
+        return [self._spec(kind, item, (*keys, i)) for i, item in enumerate(value)]
 
     def _spec(self, kind: SpecKind, value: Any, keys: Keys) -> Spec:
         """An agent or environment, checked. In a table, an error belongs to the parameter that it names first."""
@@ -176,7 +183,10 @@ class _Study:
 def _leaves(table: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
     """Values with their keys: TOML reads ``ucb1.c = ...`` without quotes as a table in a table."""
     for key, value in table.items():
-        yield from _leaves(value, (*keys, key)) if isinstance(value, dict) else [((*keys, key), value)]
+        if isinstance(value, dict):
+            yield from _leaves(value, (*keys, key))
+        else:
+            yield (*keys, key), value
 
 
 def _are_rows(tied: Any) -> bool:

@@ -75,19 +75,19 @@ def alike(now: Any, then: Any) -> bool:
 
 
 def key_of(identity: Mapping[str, Any]) -> str:
-    """Hash of plain data: a letter first, so that no reader takes it for a number."""
+    """Hash plain data into a key: a letter first, so that no reader takes it for a number."""
     text = json.dumps(identity, sort_keys=True, separators=(",", ":"))
     return "c" + hashlib.sha256(text.encode()).hexdigest()[:15]
 
 
 def inside(parameters: Mapping[str, Any]) -> str:
-    """Parameters as a label has them inside its brackets."""
+    """Format parameters for the brackets of a label."""
     return ", ".join(f"{name}={short(plain(value))}" for name, value in parameters.items())
 
 
 @singledispatch
 def short(value: Any) -> str:
-    """A value as labels show it: without trailing zeros, the ends of long lists and words, the shape of a matrix."""
+    """Format a value for a label: no trailing zeros, the ends of long lists and words, the shape of a matrix."""
     if isinstance(value, float):
         return repr(value).removesuffix(".0")
     if isinstance(value, list):
