@@ -1,7 +1,8 @@
 """Gymnasium environments with discrete spaces, as episodic Markov decision processes (MDPs).
 
 Each replication steps its own ``gymnasium.make(id)``, which is reset at the start of every episode with a seed from the
-replication's stream. So all agents meet the same random numbers in an episode.
+replication's stream. So all agents meet the same random numbers in an episode. An environment from outside Gymnasium
+also has ``np.random`` and ``random`` to itself, seeded in the same way.
 
 Episodes have a fixed length. One that Gymnasium ends earlier stays in an extra, last state with reward 0 for its
 remaining rounds. The sum of an episode's rewards is therefore Gymnasium's undiscounted return.
@@ -14,11 +15,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from bandits.errors import PlayError
+from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -32,6 +36,7 @@ from ._transition_table import TransitionTable
 __all__ = ["FromGymnasium"]
 
 _MOST_STATES = 100_000  # the context has a row for each
+_CHECKED_STEPS = 200  # of the test for unseeded randomness
 
 
 @register_environment("gymnasium", source="Gymnasium, Farama Foundation")
@@ -59,8 +64,9 @@ class FromGymnasium(BaseEnvironment):
         use_table: bool = True,
     ) -> None:
         gymnasium = import_of_extra("gymnasium", "gymnasium")
-        self._copies = [_make(gymnasium, id, options or {}) for _ in range(streams.size)]
-        first = self._copies[0]
+        self._new_copy = partial(_Copy, gymnasium, id, options or {})
+        self._copies = [self._new_copy(seed) for seed in streams.instance.integers(0, 2**40).tolist()]
+        first = self._copies[0].env
         self._lowest, self._sizes = _grid(gymnasium.spaces, first.observation_space)
         if not isinstance(first.action_space, gymnasium.spaces.Discrete):
             raise ValueError(f"needs a Discrete action space, got {_brief(first.action_space)}: discretise it")
@@ -73,7 +79,7 @@ class FromGymnasium(BaseEnvironment):
         self._episode = at_least("episode", episode, 1)
 
         self._table = None
-        if (table := _table_of(gymnasium, self._copies)) is not None:
+        if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:
             self._table = TransitionTable(table, self._state_of, self._ended, self._first_action, n_arms)
         self._range = _reward_range(reward_range, self._table)
         self._table = self._table if use_table else None
@@ -106,7 +112,7 @@ class FromGymnasium(BaseEnvironment):
         """The state, as a one-hot vector."""
         if (t - 1) % self._episode == 0:
             seeds = self._seeds.integers(t, 2**40).tolist()
-            self._next[:] = [self._state_of(env.reset(seed=s)[0]) for env, s in zip(self._copies, seeds, strict=True)]
+            self._next[:] = [self._state_of(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
         lane = np.arange(self._state.size)
         self._seen[self._state, lane] = 0.0
         self._state[:] = self._next
@@ -118,14 +124,35 @@ class FromGymnasium(BaseEnvironment):
         for b in np.flatnonzero(self._next != self._ended).tolist():
             state = int(self._next[b])
             arm = int(action[b])
-            observation, paid, terminated, truncated, _ = self._copies[b].step(arm + self._first_action)
-            following = self._ended if terminated or truncated else self._state_of(observation)
+            observation, paid, is_over = self._copies[b].step(arm + self._first_action)
+            following = self._ended if is_over else self._state_of(observation)
             self._check(state, arm, following, float(paid))
             self._next[b] = following
             reward[b] = paid
         if self._table is None:
             return Feedback(reward, np.full(action.size, np.nan))
         return Feedback(reward, self._gaps[(t - 1) % self._episode, self._state, action])
+
+    def remarks(self, agent: Any) -> list[str]:
+        """Warn if two copies with the same seeds play differently: the environment has randomness of its own."""
+        if not self._copies[0].is_third_party or self._trial_run() == self._trial_run():
+            return []
+        return [
+            "the environment plays differently with the same seed, so results cannot be reproduced: call "
+            "super().reset(seed=seed) in its reset, and draw from self.np_random"
+        ]
+
+    def _trial_run(self) -> list[tuple[int, float]]:
+        """Return the states and rewards of a new copy that plays each action in turn."""
+        copy = self._new_copy(0)
+        outcomes = []
+        is_over = True
+        for t in range(_CHECKED_STEPS):
+            if is_over or t % self._episode == 0:
+                outcomes.append((self._state_of(copy.reset(t)), 0.0))
+            observation, paid, is_over = copy.step(t % self.problem.n_arms + self._first_action)
+            outcomes.append((self._ended if is_over else self._state_of(observation), float(paid)))
+        return outcomes
 
     def _check(self, state: int, arm: int, following: int, reward: float) -> None:
         """Refuse a step that contradicts what regret, or an agent, relies on."""
@@ -150,6 +177,37 @@ class FromGymnasium(BaseEnvironment):
                 raise PlayError(f"the observation {_brief(observation)} lies outside the observation space")
             state = state * size + int(value) - lowest
         return state
+
+
+class _Copy:
+    """The Gymnasium environment of one replication, with global generators of its own unless Gymnasium ships it."""
+
+    def __init__(self, gymnasium: Any, name: str, options: Mapping[str, Any], seed: int) -> None:
+        generators = GlobalGenerators(seed)
+        with generators:  # a constructor may draw the instance
+            self.env = _make(gymnasium, name, options)
+        layers = [self.env]
+        while layers[-1] is not self.env.unwrapped:
+            layers.append(layers[-1].env)
+        # Gymnasium's own classes draw from the seed of reset alone, and swapping generators would double their time.
+        self.is_third_party = any(not type(layer).__module__.startswith("gymnasium.") for layer in layers)
+        self._generators = generators if self.is_third_party else None
+
+    def reset(self, seed: int) -> Any:
+        """Start an episode, and return its first observation."""
+        if self._generators is not None:
+            self._generators.seed(seed)
+        with self._generators or nullcontext():
+            try:
+                return self.env.reset(seed=seed)[0]
+            except (ValueError, OverflowError):  # RandomState and np.random.seed take only 32 bits
+                return self.env.reset(seed=seed % 2**32)[0]
+
+    def step(self, action: int) -> tuple[Any, Any, bool]:
+        """Return the observation, the reward, and whether the episode is over."""
+        with self._generators or nullcontext():
+            observation, reward, terminated, truncated, _ = self.env.step(action)
+        return observation, reward, terminated or truncated
 
 
 def _make(gymnasium: Any, name: str, options: Mapping[str, Any]) -> Any:

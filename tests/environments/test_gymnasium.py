@@ -148,3 +148,33 @@ assert "gymnasium" in [entry.name for entry in entries("environment")]
 assert not {"gymnasium", "pettingzoo"} & set(sys.modules)
 """
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+def machine(generator):
+    """A slot machine that draws from ``generator(seed)``."""
+
+    class Machine(gymnasium.Env):
+        observation_space, action_space = spaces.Discrete(1), spaces.Discrete(2)
+
+        def reset(self, *, seed=None, options=None):
+            self.generator = generator(seed)
+            return 0, {}
+
+        def step(self, action):
+            return 0, self.generator.random(), False, False, {}
+
+    return Machine
+
+
+@pytest.mark.parametrize("generator", [lambda seed: np.random, np.random.RandomState], ids=["global", "32 bits"])
+def test_legacy_generators_give_the_same_rewards_in_any_batch(register, generator):
+    spec = environment("gymnasium", id=register(machine(generator)), reward_range=[0, 1])
+    logs = [simulate(spec, agent("uniform"), horizon=7, replications=n).to_pandas(at=7) for n in (3, 5)]
+    assert logs[0]["reward"].tolist() == logs[1]["reward"].tolist()[:3]
+    assert logs[1]["reward"].nunique() == 5
+
+
+def test_an_unseeded_generator_is_warned_of(register):
+    spec = environment("gymnasium", id=register(machine(lambda seed: np.random.default_rng())), reward_range=[0, 1])
+    with pytest.warns(UserWarning, match="plays differently with the same seed"):
+        means(spec, "uniform", 3)

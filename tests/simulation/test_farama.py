@@ -66,6 +66,24 @@ def test_an_mdp_shows_its_state_and_terminates_with_its_episode():
     assert [env.step(1)[:4] for _ in range(3)] == [(4, 0, False, False), (8, 0, False, False), (8, 1, True, False)]
 
 
+def test_a_truncated_step_returns_the_state_that_the_action_led_to():
+    env = started(to_gymnasium(environment("deep_sea", size=3, shuffled=False), horizon=2))
+    assert [env.step(1)[:4] for _ in range(2)] == [(4, 0, False, False), (8, 0, False, True)]
+
+
+def test_the_seed_that_gymnasium_has_drawn_repeats_an_episode():
+    env = to_gymnasium(environment("gaussian", means=[0, 1]), horizon=3)
+    env.reset()
+    first = env.step(0)[1]
+    env.reset(seed=env.np_random_seed)
+    assert env.step(0)[1] == first
+
+
+def test_observations_of_learners_have_the_dtype_of_their_space():
+    env = to_pettingzoo(CHANNELS, horizon=3)
+    assert env.reset(seed=0)[0]["learner_0"].dtype == env.observation_space("learner_0").dtype
+
+
 def test_a_slate_shows_an_arm_once_and_a_point_is_evaluated():
     env = to_gymnasium(environment("several_arms", means=[1.0, 1.0, 0.0], n_places=2), horizon=5)
     env.reset(seed=0)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
 from gymnasium import Space
 from pettingzoo import ParallelEnv
 
@@ -60,4 +61,5 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
         return self._observations(), dict(zip(names, rewards, strict=True)), terminated, truncated, infos
 
     def _observations(self) -> ByAgent:
-        return {name: self._play.observation() for name in self.possible_agents}
+        """The observation of each learner. PettingZoo's checks expect NumPy's types, which have a dtype."""
+        return {name: np.asarray(self._play.observation())[()] for name in self.possible_agents}

@@ -9,8 +9,9 @@ import numpy as np
 from gymnasium import Space, spaces
 
 from ...errors import BadParameter, UsageError
+from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, supports
 from ...numerics.streams import Streams
-from ...protocol import Feedback, Problem, Traits, method
+from ...protocol import Feedback, Problem, Traits
 from ...text.wording import shortened
 from ..loop import MIN_LANES
 from ..specs import Spec
@@ -47,7 +48,7 @@ class Replications:
             raise BadParameter(f"the data of {spec.label} hold {traits.most_rounds:,} rounds: shorten the horizon")
         if spec.arrivals is not None:
             raise BadParameter(f"{spec.label} delays or loses rewards, but a step returns its own: leave that out")
-        if method(self._environment, "refuse") and self.problem.context is not None:
+        if supports(self._environment, SupportsRejection) and self.problem.context is not None:
             raise BadParameter(f"{spec.label} rejects actions, which a step cannot do: for a log, use click_model")
         self._horizon = int(horizon)
         self._knows_regret = not traits.regret_unknown
@@ -74,13 +75,18 @@ class Replications:
 
     def start(self, seed: int | None) -> None:
         """Start replication 0 of a seed, or without one the next replication."""
-        seed, replication = (self._seed, self._replication + 1) if seed is None else (seed, 0)
+        if seed is None:
+            seed = self._seed
+            replication = self._replication + 1
+        else:
+            seed %= 2**64  # Gymnasium draws seeds of 128 bits
+            replication = 0
         self._environment = self._spec.build(Streams(seed, MIN_LANES, replication))
         self._seed = seed
         self._replication = replication
         self.problem = self._environment.problem
-        if begin := method(self._environment, "begin"):
-            begin(self._horizon)
+        if supports(self._environment, SupportsBegin):
+            self._environment.begin(self._horizon)
         if self.problem.box is not None:
             self._environment.watch(self)
         self._validator = RoundValidator(self.problem, MIN_LANES, replication)
@@ -92,25 +98,29 @@ class Replications:
         self._available = None if self.problem.absent is None else ~self.problem.absent(self._t)
 
     def observation(self) -> Any:
-        """The observation of the next round; after the horizon, that of the last one."""
+        """The observation of the next round; if there is none, that of the last one."""
         if self.problem.context is None:
             return 0
-        return self._context[..., 0].copy() if self.problem.episode is None else int(self._context[:, 0].argmax())
+        if self.problem.episode is not None:
+            return int(self._context[:, 0].argmax())
+        return self._context[..., 0].copy()
 
     def arms_info(self) -> dict[str, Any]:
         """The arms of the next round: ``action_mask`` where they sleep, and ``renewed``, the one that was replaced."""
         info: dict[str, Any] = {}
         if self._available is not None:
             info["action_mask"] = self._available[:, 0].astype(np.int8)
-        if (renewed := method(self._environment, "renewed")) and self._t <= self._horizon:
-            info["renewed"] = -1 if (arm := renewed(self._t)) is None else int(arm[0])
+        if supports(self._environment, SupportsMortalArms) and self._t <= self._horizon:
+            arm = self._environment.renewed(self._t)
+            info["renewed"] = -1 if arm is None else int(arm[0])
         return info
 
     def check(self, action: Any, space: Space[Any]) -> None:
         """Refuse an action outside its space, or outside an episode."""
         if self._t > self._horizon:
             raise UsageError("no episode is running: call reset() first")
-        if (np.asarray(action) if space.shape and isinstance(action, list | tuple) else action) not in space:
+        is_sequence = space.shape and isinstance(action, list | tuple)
+        if (np.asarray(action) if is_sequence else action) not in space:
             raise BadParameter(f"the action must lie in {_brief(space)}, got {_brief(action)}")
 
     def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
@@ -122,9 +132,13 @@ class Replications:
         if self._available is not None:
             info["played"] = arms[..., 0].tolist()
         self._t += 1
-        if self._t <= self._horizon:
+        if self._t <= self._horizon or self._is_inside_episode():
             self._observe()
         return reward, info
+
+    def _is_inside_episode(self) -> bool:
+        """Whether the next round is in the same episode of an MDP: after a truncation, learners bootstrap from it."""
+        return self.problem.episode is not None and (self._t - 1) % self.problem.episode != 0
 
     def ends(self) -> tuple[bool, bool]:
         """Terminated, at the end of the problem's own episode or single round; truncated, at any other horizon."""

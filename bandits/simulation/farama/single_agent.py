@@ -19,6 +19,7 @@ class BanditEnv(Env[Any, Any]):
         self._play = Replications(environment, horizon)
         if self._play.problem.n_learners is not None:
             raise BadParameter(f"{environment.label} has {self._play.problem.n_learners} learners: use to_pettingzoo")
+        self._has_started = False
         self.observation_space = self._play.observation_space()
         self.action_space = self._play.action_space()
         arguments = {"environment": environment, "horizon": horizon}
@@ -27,6 +28,9 @@ class BanditEnv(Env[Any, Any]):
     def reset(self, *, seed: int | None = None, options: dict[str, Any] | None = None) -> tuple[Any, dict[str, Any]]:
         """Start replication 0 of a seed, or the next replication."""
         super().reset(seed=seed)
+        if seed is None and not self._has_started:
+            seed = self.np_random_seed  # which Gymnasium has drawn: reset(seed=np_random_seed) repeats this episode
+        self._has_started = True
         self._play.start(seed)
         return self._play.observation(), self._play.arms_info()
 
