@@ -17,14 +17,15 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import groupby, product
+from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
-from ..protocol import method
+from ..interfaces import SupportsRemarks, supports
 from ..registry import lookup
 from .blocks import block_of
 from .cell import Cell, LeftOut
+from .declarations import ignored_abilities, ignored_traits
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
 from .sweeps import but_for, check_targets, in_step, rows_of, versions
@@ -236,12 +237,15 @@ class Experiment:
             except excused as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
+            if not env_spec.built_in:
+                for line in ignored_traits(env):
+                    warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
             for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
                 cell = Cell(env_spec, agent_spec, *shared)
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
-                        for remark in _remarks(env, player):
+                        for remark in [*_ignored_declarations(agent_spec, player), *_remarks(env, player)]:
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
                         check_memory(cell.label, env, player, min(workers, tasks))
                 except (UnsupportedProblem, *excused) as error:
@@ -275,15 +279,8 @@ class Experiment:
                 )
 
     def cells(self) -> list[Cell]:
-        """Return every (environment, agent) pair that can be played.
-
-        In a multi-agent environment, independent copies of single-learner agents follow the multi-agent algorithms:
-        version 0.2.0 left them out, and its programs index this list. Logs and tables keep the declared order.
-        """
-        cells: list[Cell] = []
-        for _, together in groupby(self.plan()[0], key=lambda cell: cell.environment):
-            cells += sorted(together, key=lambda cell: not lookup("agent", cell.agent.name).abilities.plays_population)
-        return cells
+        """Return every (environment, agent) pair that can be played, in the declared order."""
+        return self.plan()[0]
 
     @property
     def stream_version(self) -> int:
@@ -366,10 +363,23 @@ class Experiment:
         )
 
 
+def _ignored_declarations(spec: Spec, player: Any) -> list[str]:
+    """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
+    entry = lookup("agent", spec.name)
+    if entry.built_in or not isinstance(entry.target, type):
+        return []
+    layer = player
+    while layer is not None and not isinstance(layer, entry.target):
+        layer = getattr(layer, "agent", None)  # where every wrapper keeps the agent in it
+    return [] if layer is None else ignored_abilities(layer)
+
+
 def _remarks(environment: Any, player: Any) -> list[str]:
-    """What a user should read before the two play. The run does not ask again, so a failure is said here."""
+    """Return the environment's warnings about an agent. The run does not ask again, so a failure is reported here."""
+    if not supports(environment, SupportsRemarks):
+        return []
     try:
-        return list(remarks(player)) if (remarks := method(environment, "remarks")) else []
+        return list(environment.remarks(player))
     except BanditsError:
         raise
     except Exception as error:

@@ -17,6 +17,7 @@ from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
 from .delays.schedule import Arrivals
 from .specs import Spec
+from .unbatched import build_batched_agent
 from .wrappers.copies import Copies
 from .wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from .wrappers.slate import SlateAgent
@@ -77,9 +78,9 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
     if problem.n_learners is not None and not can.plays_population:
         return copies_of(agent, problem, streams, problem.n_learners)
     if problem.n_places is None or can.plays_lists:
-        return agent.build(problem, streams.for_agent())
+        return build_batched_agent(agent, problem, streams.for_agent())
     places = SlateAgent(problem, streams.size)
-    player = agent.build(places.problem, streams.for_agent())
+    player = build_batched_agent(agent, places.problem, streams.for_agent())
     if method(player, "played"):
         raise UnsupportedProblem(
             f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "

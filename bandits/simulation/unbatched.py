@@ -1,23 +1,26 @@
-"""Recognise an environment that is written for one replication, but registered as one that plays a batch."""
+"""Recognise an agent or environment that is written for one replication, but registered as one that plays a batch."""
 
 from __future__ import annotations
 
 import inspect
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cache
 from typing import Any
 
 import numpy as np
 
-from ..errors import BadParameter
+from ..errors import BadParameter, UnsupportedProblem
 from ..numerics.streams import Streams
 from ..protocol import Problem, method
 from ..registry import lookup
 from .specs import Spec
+from .wrappers.binding import by_position, is_name_of, parameters_of
+from .wrappers.external_agent import SELECTING
 
 REMEDY = "For a class that plays one replication, use external_environment(name, cls), not @register_environment"
+_NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
 
 
 def build_batched(spec: Spec, streams: Streams) -> Any:
@@ -36,13 +39,63 @@ def build_batched(spec: Spec, streams: Streams) -> Any:
     if not isinstance(getattr(environment, "problem", None), Problem):
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):
-        try:
-            with suppress(ValueError):  # compiled, without a signature
-                inspect.signature(method(environment, name)).bind(*arguments)
-        except TypeError:
+        if not _accepts(method(environment, name), arguments):
             needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
-            raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}") from None
+            raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
     return environment
+
+
+def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Any:
+    """Construct an agent, and check that a user's class is not one for a single replication.
+
+    Raises:
+        BadParameter: It is such a class.
+        UnsupportedProblem: It cannot play the problem.
+    """
+    entry = lookup("agent", spec.name)
+    if entry.built_in or not inspect.isclass(cls := entry.target):
+        return spec.build(problem, streams)
+    remedy = (
+        f'For a class that plays one replication, use external_agent("{spec.name}", {cls.__name__}), not register_agent'
+    )
+    try:
+        agent = spec.build(problem, streams)
+    except UnsupportedProblem:
+        raise
+    except Exception as error:
+        if _has_plain_methods(cls):
+            raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}") from None
+        if isinstance(error, BadParameter) and any(is_name_of("n_arms", name) for name in _positional_names(cls)):
+            raise BadParameter(f"{error}. {remedy}") from error
+        raise
+    if _has_plain_methods(agent):
+        raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}")
+    return agent
+
+
+def _has_plain_methods(holder: Any) -> bool:
+    """Return whether an agent or its class chooses or learns with the methods of an external agent."""
+    if not method(holder, "act"):
+        return any(method(holder, name) for name in SELECTING)
+    own = ("self",) if inspect.isclass(holder) else ()
+    update = method(holder, "update")
+    if update is None or _accepts(update, (*own, "t", "action", "feedback")):
+        return False
+    return any(is_name_of("reward", name) for name in _positional_names(update))
+
+
+def _accepts(function: Any, arguments: Sequence[str]) -> bool:
+    """Return whether a function can be called with so many positional arguments."""
+    try:
+        with suppress(ValueError):  # compiled, without a signature
+            inspect.signature(function).bind(*arguments)
+    except TypeError:
+        return False
+    return True
+
+
+def _positional_names(function: Any) -> list[str]:
+    return [parameter.name for parameter in by_position(parameters_of(function, ()))]
 
 
 def takes_array_for_number(environment: Any, error: BaseException) -> bool:

@@ -303,8 +303,7 @@ def test_two_things_cannot_have_one_title():
         experiment(agents=[agent("ucb1"), agent("moss").named("ucb1")])
 
 
-def test_independent_copies_follow_the_cells_that_earlier_versions_listed():
+def test_cells_are_in_the_declared_order():
     team, players = environment("collaborative"), [agent("uniform"), agent("isolated_ucb")]
     study = Experiment(name="mixed", environments=[team], agents=players, horizon=5, replications=2)
-    assert [cell.agent.name for cell in study.cells()] == ["isolated_ucb", "uniform"]
-    assert [cell.agent.name for cell in study.plan()[0]] == ["uniform", "isolated_ucb"]
+    assert [cell.agent.name for cell in study.cells()] == ["uniform", "isolated_ucb"]

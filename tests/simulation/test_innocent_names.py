@@ -11,6 +11,7 @@ from bandits import (
     Problem,
     agent,
     environment,
+    external_environment,
     interfaces,
     register_agent,
     register_environment,
@@ -101,3 +102,45 @@ def test_a_population_with_played_is_told_which_method_is_in_the_way():
     register_agent("eager_learners")(type("Eager", (IsolatedUCB,), {"played": lambda self, t, action: None}))
     with pytest.raises(BadParameter, match="method played"):
         simulate(environment("collaborative"), agent("eager_learners"), horizon=5, replications=2)
+
+
+# --- a declaration without effect is reported, and the run goes on: the name may hold other data
+
+
+def regret(player=Turns, world=Steps, **late):
+    register_agent("mine")(player)
+    register_environment("mine")(world)
+    return simulate(environment("mine", **late), agent("mine"), horizon=5, replications=2).summary()["regret"][0]
+
+
+def declaring(base, **attributes):
+    return type("Mine", (base,), attributes)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "says"),
+    [
+        ({"player": declaring(Turns, use_horizon=True)}, "Mine.use_horizon = True declares nothing.*'uses_horizon'"),
+        ({"player": declaring(Turns, remembers={"p"}), "delay": 1}, "remembers = {'p'} is ignored: make it a tuple"),
+        ({"player": declaring(Turns, uses_horizon="yes")}, "make it True or False"),
+        ({"player": with_data(Turns, ["uses_horizon"], True)}, "set it in the body of the class"),
+        ({"world": declaring(Steps, most_round=3)}, "Did you mean 'most_rounds'"),
+        ({"world": with_data(Steps, ["most_rounds"], 2.0)}, "most_rounds = 2.0 is ignored: make it an int"),
+    ],
+)
+def test_a_declaration_without_effect_is_warned_of(arguments, says):
+    with pytest.warns(UserWarning, match=says):
+        assert regret(**arguments) == 2.0
+
+
+def test_data_with_similar_names_are_left_in_peace():
+    names = ["plays", "notes", "node", "regret", "horizon", "oracle", "remember", "rounds", "drawn", "metric"]
+    assert regret(with_data(Turns, names, 1), with_data(Steps, names, "a")) == 2.0
+
+
+def test_a_whole_float_in_the_class_limits_the_horizon_also_of_a_plain_class():
+    with pytest.raises(BadParameter, match="hold 4 rounds"):
+        regret(world=declaring(Steps, most_rounds=4.0))
+    external_environment("mine", declaring(object, n_arms=2, most_rounds=4.0, step=lambda self, arm: 1.0))
+    with pytest.raises(BadParameter, match="hold 4 rounds"):
+        simulate(environment("mine"), agent("uniform"), horizon=5, replications=2)

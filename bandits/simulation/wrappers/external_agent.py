@@ -1,33 +1,41 @@
-"""External agents: wrap a bandit algorithm from another package, with one Python object per replication.
+"""External agents: a bandit algorithm as a plain Python class for one replication, with one object per replication.
 
-    external_agent("their_ucb", lambda n_arms, seed: TheirUCB(n_arms, seed=seed))
+    external_agent("their_ucb", TheirUCB)
 
-The object has ``select_arm()`` and ``update(arm, reward)``. If they have a parameter ``context``, they get the context
-of the round: an array of shape (d, K) with the features of every arm, or of shape (d,) if all arms share them.
-
-This is a hundred times slower than an agent on arrays, because Python is called for every replication and round. Use it
-to compare, or to check your own version.
+This is a hundred times slower than an agent on arrays, because Python is called for every replication and round.
 """
 
 from __future__ import annotations
 
 import hashlib
-import inspect
 import operator
-from collections.abc import Callable
-from typing import Any, Protocol
+from collections.abc import Callable, Sequence
+from typing import Any, ClassVar, Protocol
 
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.arrays import BoolArray
+from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
-from ...protocol import Feedback, IntArray, Problem
+from ...protocol import Abilities, Feedback, IntArray, Problem, method
 from ...registry import register_agent
+from .binding import Call, bind_method, is_name_of, written_call
+from .factory import Factory, call_method
+
+SELECTING = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
+_LEARNING = ("update", "learn", "observe")
+_FACTS = ("horizon", "n_features", "observation_sd", "adjacency", "problem")
+_CONTEXTS = ("context", "features", "arm_features", "chosen_features")
+_NOT_OFFERED = {
+    **dict.fromkeys(_CONTEXTS, "needs a context, but the environment has none: run it on linear or classification"),
+    "observations": "needs side observations, but the environment has none: give the parameter a default of None",
+    "costs": "needs costs, but the environment has no budgets: give the parameter a default of None",
+}
 
 
 class ForeignPolicy(Protocol):
-    """Interface of an external agent's object. Each method can also take a ``context``."""
+    """Interface of an external agent's object. `external_agent` lists what else its methods can take."""
 
     def select_arm(self) -> int:
         """Choose an arm, 0..K-1."""
@@ -37,37 +45,68 @@ class ForeignPolicy(Protocol):
 
 
 class _ForeignAgent:
-    make: Callable[..., ForeignPolicy]
+    """Plays one object of a plain class in each replication."""
+
+    factory: ClassVar[Factory]
+    # Only an object shows whether it takes absent arms and side observations, so the constructor checks both.
+    leaves_out_arms = True
+    learns_from: tuple[str, ...] = ("reward", "observations")
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
-        self._policies = [type(self).make(problem.n_arms, seed, **parameters) for seed in seeds_of(streams)]
-        first = self._policies[0]
-        self._selects, self._learns = (_takes_context(f, problem) for f in (first.select_arm, first.update))
+        self._problem = problem
+        self._policies = []
+        self._generators: dict[int, GlobalGenerators] = {}  # by lane, of the objects that may draw from np.random
+        for b, seed in enumerate(seeds_of(streams)):
+            policy, generators = self.factory(_facts(problem, self.factory.call), seed, parameters)
+            self._policies.append(policy)
+            if generators is not None:
+                self._generators[b] = generators
+        if "n_arms" not in self.factory.call.names and method(self._policies[0], "initialize"):
+            self._initialize()
+        self._select = _selecting(self._policies[0], problem)
+        self._learn = _learning(self._policies[0], problem, self._select)
         self.context: Any = None
-        self._asked = 0
+        self._asked = 0  # the round of the last choice, with its context and its absent arms
+        self._last: Any = None
         self._arms = np.zeros(streams.size, dtype=np.int64)
-        self._last: Any = None  # context that it chose by
-        self.remembers = ("context",) if self._learns else ()
+        if problem.absent is not None:
+            self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
+        self.remembers = ("context",) if self._learn.takes_context else ()
+
+    def _initialize(self) -> None:
+        """Tell the number of arms to objects that take it in ``initialize(n_arms)``, not in the constructor."""
+        call = bind_method(self._policies[0].initialize, ("n_arms",))
+        for b, policy in enumerate(self._policies):
+            call_method(call, policy.initialize, {"n_arms": self._problem.n_arms}, self._generators.get(b))
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self.context = context
-        for b in self._to_ask(t, context):
-            self._arms[b] = _arm(self._policies[b].select_arm(**self._seen(self._selects, b)))
+        roles = self._select.call.names
+        for b in self._lanes_to_ask(t, context):
+            values: dict[str, Any] = {"t": t}
+            if self._select.takes_context:
+                values |= self._context_of(b)
+            if "available" in roles or "absent" in roles:
+                values |= self._arms_of(b)
+            self._arms[b] = _arm(self._select(self._policies[b], values, self._generators.get(b)), self._select.name)
         return self._arms.copy()
 
-    def _to_ask(self, t: int, context: Any) -> list[int]:
-        """Replications that choose now: all, but in a round in which they have, only those that see another context.
+    def _lanes_to_ask(self, t: int, context: Any) -> list[int]:
+        """Return the lanes that choose now: all, or in a repeated round those with another context or other arms.
 
-        A policy may draw random numbers, so that asking again would change its choice.
+        A policy may draw random numbers, so asking it again would change its choice.
         """
-        last = self._last
         now = None if context is None else np.array(context)
-        again = t == self._asked and (last is None) == (now is None)
+        is_repeated = t == self._asked and (self._last is None) == (now is None)
+        changed = np.full(len(self._policies), not is_repeated)
+        if is_repeated and now is not None:
+            changed |= (now != self._last).reshape(-1, now.shape[-1]).any(axis=0)
+        if self._problem.absent is not None:  # a slate is filled by asking again, without the arms that it has
+            absent = self._problem.absent(t)
+            changed |= (absent != self._absent).any(axis=0)
+            self._absent[:] = absent
         self._asked = t
         self._last = now
-        if not again:
-            return list(range(len(self._policies)))
-        changed = np.zeros(len(self._policies)) if now is None else (now != last).reshape(-1, now.shape[-1]).any(axis=0)
         lanes: list[int] = np.flatnonzero(changed).tolist()
         return lanes
 
@@ -76,97 +115,178 @@ class _ForeignAgent:
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
+        roles = self._learn.call.names
         for b in np.flatnonzero(seen).tolist():
-            self._policies[b].update(int(action[b]), float(feedback.reward[b]), **self._seen(self._learns, b))
+            arm = int(action[b])
+            values: dict[str, Any] = {"t": t, "arm": arm, "reward": float(feedback.reward[b])}
+            if self._learn.takes_context:
+                values |= self._context_of(b)
+            if "chosen_features" in roles:
+                values["chosen_features"] = values["arm_features"][arm]
+            if "observations" in roles:
+                values["observations"] = self._observations_of(b, arm, feedback)
+            if "costs" in roles and feedback.costs is not None:
+                values["costs"] = feedback.costs[:, b].copy()
+            self._learn(self._policies[b], values, self._generators.get(b))
 
-    def _seen(self, wanted: bool, b: int) -> dict[str, Any]:
-        """The context of a replication, if it is wanted: a copy, because the environment reuses its array."""
-        return {"context": self.context[..., b].copy()} if wanted else {}
+    def _context_of(self, b: int) -> dict[str, Any]:
+        """Return the context of a lane in its forms. It is a copy, because the environment reuses its array."""
+        context = self.context[..., b].copy()
+        return {"context": context, "features": context, "arm_features": context.T}
+
+    def _arms_of(self, b: int) -> dict[str, list[int]]:
+        """Return the available and the absent arms of a lane."""
+        if self._problem.absent is None:
+            return {"available": list(range(self._problem.n_arms)), "absent": []}
+        absent = self._absent[:, b]
+        return {"available": np.flatnonzero(~absent).tolist(), "absent": np.flatnonzero(absent).tolist()}
+
+    def _observations_of(self, b: int, arm: int, feedback: Feedback) -> dict[int, float]:
+        """Return the value of each arm that a pull has revealed. In a dict, no unobserved arm can be read as a 0."""
+        assert self._problem.observation_sd is not None  # else the role is left out
+        assert feedback.observations is not None
+        revealed = np.flatnonzero(np.isfinite(self._problem.observation_sd[arm]))
+        return dict(zip(revealed.tolist(), feedback.observations[revealed, b].tolist(), strict=True))
 
 
-def _takes_context(method: Callable[..., Any], problem: Problem) -> bool:
-    """Whether a method gets the context.
+class _Method:
+    """A method of the user's objects, with the roles of its parameters."""
+
+    def __init__(self, name: str, call: Call) -> None:
+        self.name = name
+        self.call = call
+        self.takes_context = any(role in call.names for role in _CONTEXTS)
+
+    def __call__(self, policy: Any, values: dict[str, Any], generators: GlobalGenerators | None) -> Any:
+        return call_method(self.call, getattr(policy, self.name), values, generators)
+
+
+def _facts(problem: Problem, call: Call) -> dict[str, Any]:
+    """Return the values that a constructor can ask for by name; None where the problem has none."""
+    facts: dict[str, Any] = dict.fromkeys(_FACTS)
+    facts |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
+    if problem.context is not None:
+        facts["n_features"] = problem.context.n_features
+    if problem.observation_sd is not None and call.names.keys() & {"observation_sd", "adjacency"}:
+        sd = np.array(problem.observation_sd)  # a copy for each object
+        facts |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
+    return facts
+
+
+def _selecting(policy: Any, problem: Problem) -> _Method:
+    """Find and bind the method that chooses an arm.
 
     Raises:
-        UnsupportedProblem: It needs one, and there is none.
+        UnsupportedProblem: Arms can be absent, and it does not ask which.
     """
-    try:
-        wanted = inspect.signature(method).parameters.get("context")
-    except ValueError:  # compiled, without a signature
-        return False
-    if wanted is not None and wanted.default is wanted.empty and problem.context is None:
-        raise UnsupportedProblem("needs a context, but the environment has none: run it on linear or classification")
-    return wanted is not None and problem.context is not None
+    name = _method_name(policy, SELECTING, "select_arm(), which returns an arm")
+    function = getattr(policy, name)
+    call = bind_method(function, (), ("t", "context", "features", "arm_features", "available", "absent"))
+    if problem.absent is not None and not call.names.keys() & {"available", "absent"}:
+        raise UnsupportedProblem(
+            f"does not support sleeping (absent) arms or slates: give {name} a parameter available, the list of arms "
+            "to choose from"
+        )
+    return _Method(name, _fitted(call, function, problem))
 
 
-def _arm(selected: Any) -> int:
-    """The arm as a whole number of any type: 1.9 is none."""
+def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
+    """Find and bind the method that learns.
+
+    Raises:
+        BadParameter: The names of its parameters leave a doubt.
+        UnsupportedProblem: Some rewards show only as side observations, and it does not ask for these.
+    """
+    name = _method_name(policy, _LEARNING, "update(arm, reward)")
+    function = getattr(policy, name)
+    call = bind_method(function, ("arm", "reward"), ("t", *_CONTEXTS, "observations", "costs", "loss"))
+    if "loss" in call.required:
+        raise BadParameter(
+            f"{written_call(function)} takes a {call.names['loss']}, but environments give rewards, of which more is "
+            "better: name the parameter reward, and convert it, such as by 1 - reward"
+        )
+    if select.takes_context and is_name_of("features", doubtful := call.names.get("arm", "")):
+        raise BadParameter(
+            f"'{doubtful}' of {written_call(function)} may be the arm or its features: name it arm, context or "
+            "chosen_features"
+        )
+    if problem.unseen_rewards.size and "observations" not in call.names:
+        raise UnsupportedProblem(
+            f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: give "
+            f"{name} a parameter observations"
+        )
+    return _Method(name, _fitted(call.without(["loss"]), function, problem))
+
+
+def _method_name(policy: Any, names: Sequence[str], needed: str) -> str:
+    """Return the name of one of these methods: the first if the object has it, else the only one that it has."""
+    found = [name for name in names if callable(getattr(policy, name, None))]
+    if len(found) == 1 or names[0] in found:
+        return found[0]
+    if found:
+        raise BadParameter(f"{type(policy).__name__} has both {found[0]} and {found[1]}: name one of them {names[0]}")
+    raise BadParameter(f"{type(policy).__name__} needs a method {needed}")
+
+
+def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
+    """Return the call without the roles that the problem does not offer, whose parameters keep their defaults.
+
+    Raises:
+        BadParameter: A name does not tell in which form it wants the features of the arms.
+        UnsupportedProblem: Such a parameter has no default.
+    """
+    reasons = dict(_NOT_OFFERED)
+    if problem.observation_sd is not None:
+        del reasons["observations"]
+    if problem.budgets is not None:
+        del reasons["costs"]
+    if problem.context is not None:
+        del reasons["context"], reasons["features"], reasons["arm_features"], reasons["chosen_features"]
+        if not problem.context.per_arm:
+            shared = "needs features for each arm, but here all arms share one context: run it on linear"
+            reasons |= {"arm_features": shared, "chosen_features": shared}
+        elif "features" in call.names:
+            raise UnsupportedProblem(
+                f"each arm has its own features here, and '{call.names['features']}' of {written_call(function)} does "
+                "not say in which form: name it arm_features for shape (K, d), context for (d, K), or in update "
+                "chosen_features for (d,)"
+            )
+    for role, reason in reasons.items():
+        if role in call.required:
+            raise UnsupportedProblem(reason)
+    unneeded = {"t"} if problem.absent is not None else {"t", "available", "absent"}
+    return call.without([*reasons, *(unneeded - call.required)])
+
+
+def _arm(selected: Any, name: str) -> int:
+    """Return the arm as an int. Any type of whole number will do, but 1.9 will not."""
     try:
         return operator.index(selected)
     except TypeError:
-        raise TypeError(f"select_arm() returned {selected!r}, expected an arm, a whole number from 0") from None
+        raise TypeError(f"{name}() returned {selected!r}, expected an arm, a whole number from 0") from None
 
 
 def seeds_of(streams: Streams) -> list[int]:
-    """A seed for the object of each replication."""
+    """Return a seed for the object of each replication: below 2^32, distinct, and the same in any batch."""
     offset = int.from_bytes(hashlib.blake2b(str(streams.seed).encode(), digest_size=4).digest(), "little")
     return [(offset + r) % 2**32 for r in streams.replications.tolist()]
 
 
-def registered(name: str, make: Callable[..., Any], base: type, source: str, first: str) -> type:
-    """Register an agent that plays what ``make(first, seed, **parameters)`` returns.
-
-    Args:
-        name: Name to register.
-        make: Its keyword-only arguments become parameters of the agent.
-        base: The agent's class, which finds it as ``make``.
-        source: Paper or package that it comes from.
-        first: What the first argument of ``make`` is called.
-
-    Raises:
-        BadParameter: ``make`` is not callable.
-    """
-    return register_agent(name, source=source)(wrapping_class("agent", name, make, base, (first, "seed")))
-
-
-def wrapping_class(kind: str, name: str, make: Callable[..., Any], base: type, arguments: tuple[str, ...]) -> type:
-    """A subclass of ``base``, an agent or environment, whose parameters are the keyword-only arguments of ``make``.
-
-    Raises:
-        BadParameter: ``make``, which takes these positional arguments, is not callable.
-    """
-    listed = ", ".join(arguments)
-    if not callable(make):
-        got = type(make).__name__
-        raise BadParameter(
-            f"make must be a function that returns a new object for each replication, got one {got}: give "
-            f"lambda {listed}: {got}(...)"
-        )
-    signature = inspect.signature(make)
-    summary = (inspect.getdoc(make) or f"{name}, an external {kind}").split("\n")[0]
-    keywords = [p for p in signature.parameters.values() if p.kind is p.KEYWORD_ONLY]
-    given = ("problem", "streams") if kind == "agent" else ("streams",)
-    leading = [inspect.Parameter(n, inspect.Parameter.POSITIONAL_ONLY) for n in given]
-    attributes = {
-        "__doc__": f"{summary} (external: one Python object per replication, slow).",
-        "__module__": make.__module__,
-        "__signature__": inspect.Signature([*leading, *keywords]),
-        "make": staticmethod(make),
-    }
-    return type(name, (base,), attributes)
-
-
-def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str = "") -> type:
-    """Register an external agent: a bandit algorithm from another package, with one object per replication.
+def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> type:
+    """Register an external agent: a plain Python class for one replication, with one object per replication.
 
     The object needs the methods ``select_arm()``, which returns an arm in 0..K-1, and ``update(arm, reward)``. Python
     is called for every replication and round, so this is much slower than an agent on arrays.
 
+    Arguments are bound by name, in any order. Both methods can also take the round ``t`` and the ``context``;
+    ``select_arm`` the list of ``available`` arms; and ``update`` the side ``observations``, a dict from arm to value.
+    The guide "Writing agents" lists all names.
+
     Args:
         name: Name to register.
-        make: ``make(n_arms, seed, **parameters)`` returns the object for one replication. The seed is a whole number
-            below 2^32 and differs between replications. Keyword-only arguments become parameters of the agent.
-            Methods of the object with a parameter ``context`` get the context of the round.
+        make: The class, or a function that returns the object for one replication. It can take ``n_arms``,
+            ``horizon``, ``n_features``, and a ``seed`` below 2^32 or a NumPy generator ``rng``. If it takes neither,
+            ``np.random`` and ``random`` are seeded for each replication. Its other parameters become the agent's.
         source: Paper or package that it comes from.
 
     Returns:
@@ -192,4 +312,13 @@ def external_agent(name: str, make: Callable[..., ForeignPolicy], *, source: str
         >>> log.to_pandas(at=100)["regret"].tolist()
         [25.0, 25.0]
     """
-    return registered(name, make, _ForeignAgent, source, "n_arms")
+    factory = Factory(make, ("n_arms", "seed"), _FACTS)
+    cls = factory.wrapping_class(
+        "agent",
+        name,
+        _ForeignAgent,
+        factory=factory,
+        uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
+        learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),
+    )
+    return register_agent(name, source=source)(cls)

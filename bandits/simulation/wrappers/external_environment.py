@@ -3,52 +3,71 @@
 from __future__ import annotations
 
 import dataclasses
-import inspect
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 
-from ...errors import BadParameter, PlayError
+from ...errors import PlayError
 from ...numerics.streams import Streams
-from ...protocol import Feedback, FloatArray, IntArray, Problem, method
+from ...protocol import Feedback, FloatArray, IntArray, Problem, Traits, method
 from ...registry import register_environment
 from ...text.wording import shortened
-from .external_agent import wrapping_class
+from ..classes import keywords
+from ..declarations import ignored_traits
+from ..delays.schedule import Arrivals
+from .binding import Call, bind_method, by_position, is_required, parameters_of
+from .factory import Factory, call_method
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
 
 
 class _ExternalEnvironment:
-    make: Callable[..., Any]
+    """Plays one object of a plain class in each replication."""
+
+    factory: ClassVar[Factory]
 
     def __init__(self, streams: Streams, **parameters: Any) -> None:
-        def objects(of: Streams) -> list[Any]:
-            return [type(self).make(seed, **parameters) for seed in of.instance.integers(0, 2**32).tolist()]
+        def objects(of: Streams) -> list[tuple[Any, Any]]:
+            return [self.factory({}, seed, parameters) for seed in of.instance.integers(0, 2**32).tolist()]
 
         # A spare copy of replication 0, the same in every batch, shows the problem and whether regret is known.
-        (spare,) = objects(Streams(streams.seed))
+        self._objects = objects(Streams(streams.seed))
+        spare = self._objects[0][0]
         self.problem = _problem_of(spare)
-        self._passes_t = {name: _takes_round(spare, name) for name in ("observe", "step", "best_action")}
-        self.note = getattr(spare, "note", None)
-        if method(spare, "best_action"):
+        self._calls = _bind_methods(spare)
+        traits = Traits.of(spare)
+        self.note = traits.note
+        self.most_rounds = traits.most_rounds
+        self.regret_is_gap = traits.regret_is_gap
+        self.uniform_regret = traits.uniform_regret
+        self._remarks = ignored_traits(spare)
+        if "best_action" in self._calls:
             self.best_action = self._best_action
-        self._objects = [spare]
         self.observe(1)
         self.regret_unknown = bool(np.isnan(self.step(1, np.zeros(1, dtype=np.int64)).regret[0]))
+
         self._objects = objects(streams)
-        if len({id(one) for one in (spare, *self._objects)}) <= streams.size:
+        made = [one for one, _ in self._objects]
+        if len({id(one) for one in (spare, *made)}) <= streams.size:
             raise ValueError("make returned the same object twice: each replication needs a new one")
-        if not all(_same(_problem_of(one), self.problem) for one in self._objects):
+        if not all(_same(_problem_of(one), self.problem) for one in made):
             raise ValueError("its problem differs between replications: draw the means from the seed, not the problem")
 
-    def _call(self, name: str, t: int, *columns: Sequence[Any]) -> list[Any]:
-        """Call a method of every object, with the round if it takes that, and with its entry of each column."""
-        first = (t,) if self._passes_t[name] else ()
-        return [getattr(one, name)(*first, *own) for one, *own in zip(self._objects, *columns, strict=True)]
+    def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
+        """Call a method of every object, with the round and its arm if it takes them."""
+        call = self._calls[name]
+        results = []
+        for b, (one, generators) in enumerate(self._objects):
+            values = {"t": t, "arm": arms[b]} if arms else {"t": t}
+            results.append(call_method(call, getattr(one, name), values, generators))
+        return results
+
+    def remarks(self, agent: Any) -> list[str]:
+        return self._remarks
 
     def observe(self, t: int) -> FloatArray | None:
-        contexts = self._call("observe", t) if method(self._objects[0], "observe") else [None]
+        contexts = self._call("observe", t) if "observe" in self._calls else [None]
         if (declared := self.problem.context) is None:
             if contexts[0] is not None:
                 raise PlayError(
@@ -99,17 +118,20 @@ def _problem_of(one: Any) -> Problem:
     return problem
 
 
-def _takes_round(one: Any, name: str) -> bool:
-    """Whether a method takes the round first: it needs one more argument than it would otherwise, or one named t."""
-    if (function := method(one, name)) is None:
-        if name == "step":
-            raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
-        return False
-    parameters = inspect.signature(function).parameters
-    required = [p for p in parameters.values() if p.default is p.empty and p.kind <= p.POSITIONAL_OR_KEYWORD]
-    if "t" in list(parameters)[1:]:
-        raise ValueError(f"{name}({', '.join(parameters)}) must take the round t as its first argument")
-    return "t" in parameters or len(required) > (name == "step")
+def _bind_methods(one: Any) -> dict[str, Call]:
+    """Bind the methods that an object has. Under unknown names, the round comes before the arm."""
+    if not method(one, "step"):
+        raise ValueError(f"{type(one).__name__} needs a method step(arm), which returns the reward")
+    calls = {}
+    for name, roles in (("step", ("arm",)), ("observe", ()), ("best_action", ())):
+        if function := method(one, name):
+            n_required = sum(map(is_required, by_position(parameters_of(function, roles))))
+            if n_required > len(roles):
+                calls[name] = bind_method(function, ("t", *roles))
+            else:
+                call = bind_method(function, roles, ("t",))
+                calls[name] = call if call.names.get("t") == "t" else call.without({"t"} - call.required)
+    return calls
 
 
 def _same(a: Any, b: Any) -> bool:
@@ -122,8 +144,9 @@ def _same(a: Any, b: Any) -> bool:
 def _as_feedback(result: Any) -> Feedback:
     if isinstance(result, Feedback):
         return result
-    reward, regret = result if isinstance(result, tuple) and len(result) == 2 else (result, np.nan)
-    return Feedback(reward, regret)  # type: ignore[arg-type]  # of one replication
+    if isinstance(result, tuple) and len(result) == 2:
+        return Feedback(*result)
+    return Feedback(result, np.nan)  # type: ignore[arg-type]  # of one replication
 
 
 def _stacked(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
@@ -131,7 +154,8 @@ def _stacked(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatA
     if (array := _numbers(values, (len(values), *shape))) is None:
         wrong = next(value for value in values if _numbers(value, shape) is None)
         got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shortened(repr(wrong), 60)
-        raise PlayError(f"{what} must be {f'numbers of shape {shape}' if shape else 'a number'}, got {got}")
+        expected = f"numbers of shape {shape}" if shape else "a number"
+        raise PlayError(f"{what} must be {expected}, got {got}")
     return np.ascontiguousarray(np.moveaxis(array, 0, -1), dtype=np.float64)
 
 
@@ -150,23 +174,23 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
     The object has ``n_arms`` and, if rewards are bounded, ``reward_range``; or a `Problem` as its ``problem``. Its
     method ``step(arm)`` returns ``reward, regret``, or the reward alone if regret is unknown. For side observations or
     costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
-    the context, (d,) or (d, K), and ``best_action()``, for oracles. Each method may take the round ``t`` first.
+    the context, (d,) or (d, K), and ``best_action()``, for oracles. Each method may also take the round ``t``.
 
     Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
     also makes a spare object, and plays one round on it to see whether regret is known.
 
     Args:
         name: Name to register.
-        make: ``make(seed, **parameters)`` returns the object for one replication. The seed is a whole number below
-            2^32, from the replication's stream: draw all random numbers from it, and results are the same in any batch.
-            Keyword-only arguments become parameters of the environment.
+        make: The class, or a function that returns the object for one replication. It can take a ``seed`` below 2^32
+            or a NumPy generator ``rng``, from the replication's stream. If it takes neither, ``np.random`` and
+            ``random`` are seeded for each replication. Its other parameters become the environment's.
         source: Paper or package that it comes from.
 
     Returns:
         The environment class that was registered.
 
     Raises:
-        BadParameter: ``make`` is not callable, or takes no seed.
+        BadParameter: ``make`` is not callable.
 
     Example:
         >>> import random
@@ -184,10 +208,6 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         >>> log.to_pandas(at=20)["regret"].tolist()
         [2.5, 2.5]
     """
-    cls = wrapping_class("environment", name, make, _ExternalEnvironment, ("seed",))
-    positional = [p for p in inspect.signature(make).parameters.values() if p.kind <= p.VAR_POSITIONAL]
-    required = [p for p in positional if p.default is p.empty and p.kind is not p.VAR_POSITIONAL]
-    if not positional or len(required) > 1 or "seed" in [p.name for p in positional[1:]]:
-        takes = ", ".join(p.name for p in positional)
-        raise BadParameter(f"make must take a seed, then keywords, got ({takes}): write (seed, *, parameters...)")
+    factory = Factory(make, ("seed",), reserved=keywords(Arrivals))  # delay=3 goes on meaning late rewards
+    cls = factory.wrapping_class("environment", name, _ExternalEnvironment, factory=factory)
     return register_environment(name, source=source)(cls)

@@ -15,17 +15,22 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from functools import partial
 from queue import SimpleQueue
 from typing import Any, Protocol
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ...errors import UnsupportedProblem
+from ...errors import BadParameter, UnsupportedProblem
 from ...numerics.arrays import BoolArray
+from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
-from .external_agent import registered, seeds_of
+from ...registry import register_agent
+from .binding import bind_method
+from .external_agent import seeds_of
+from .factory import Factory, call_method
 
 Function = Callable[[ArrayLike], float]
 
@@ -49,10 +54,10 @@ class OptimiserAgent:
     Args:
         problem: The problem, whose ``box`` is the search space. Points outside it are clipped.
         streams: Random streams of the batch; optimisers get seeds of their own.
-        parameters: Those of the optimiser.
+        parameters: The optimiser's parameters.
 
     Attributes:
-        point: What was chosen last, (d, B).
+        point: The points that were chosen last, (d, B).
         needs_each_value: Whether an optimiser cannot be asked again before it has the value of its last point.
     """
 
@@ -96,6 +101,35 @@ class OptimiserAgent:
             self._optimisers[b].tell(self.point[:, b].copy(), -float(feedback.reward[b]))
 
 
+class _BoundByName:
+    """A user's ask-and-tell object, whose ``tell`` gets its arguments by name."""
+
+    def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None) -> None:
+        self._optimiser = optimiser
+        self._generators = generators
+        self._ask = bind_method(optimiser.ask, ())
+        self._tell = bind_method(optimiser.tell, ("point", "value"), ("maximised",))
+
+    def ask(self) -> ArrayLike:
+        point: ArrayLike = call_method(self._ask, self._optimiser.ask, {}, self._generators)
+        return point
+
+    def tell(self, point: FloatArray, value: float) -> None:
+        values = {"point": point, "value": value, "maximised": -value}
+        call_method(self._tell, self._optimiser.tell, values, self._generators)
+
+
+def _make_by_name(factory: Factory, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
+    """Construct a user's optimiser for one replication."""
+    facts = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
+    made, generators = factory(facts, seed, parameters)
+    if hasattr(made, "ask") and hasattr(made, "tell"):
+        return _BoundByName(made, generators)
+    if not callable(made):
+        raise BadParameter(f"{type(made).__name__} needs the methods ask() and tell(point, value)")
+    return made
+
+
 class _Called:
     """An optimiser that calls the function itself: it runs in a thread, and waits there for each value."""
 
@@ -121,7 +155,7 @@ class _Called:
         self._values.put(value)
 
     def __del__(self) -> None:
-        self._values.put(None)  # nobody asks any more
+        self._values.put(None)  # ends the thread
 
 
 class _Ended(BaseException):
@@ -154,14 +188,14 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
     """Register an external optimiser: a black-box minimiser from another package, with one object per replication.
 
     The object has an ask-and-tell interface: ``ask()`` returns a point, and ``tell(point, value)`` receives its value.
-    Run it on the environment ``black_box``, or on one from `register_function`.
+    Arguments are bound by name: a parameter ``reward`` gets the negated value, of which more is better. Run it on the
+    environment ``black_box``, or on one from `register_function`.
 
     Args:
         name: Name to register.
-        make: ``make(box, seed, **parameters)`` returns the object for one replication, or a function that minimises
-            another one and returns the best point. The box has the lowest and the highest value of each coordinate,
-            (d, 2). The seed is a whole number below 2^32 and differs between replications. Keyword-only arguments
-            become parameters of the agent.
+        make: Returns the object for one replication, or a function that minimises another one and returns the best
+            point. It can take the ``box``, (d, 2), or its columns ``lower`` and ``upper``; the dimension ``dim``; and a
+            ``seed`` or ``rng``, as in `external_agent`. Its other parameters become the agent's.
         source: Paper or package that it comes from.
 
     Returns:
@@ -188,4 +222,6 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         >>> bool(log.to_pandas(at=200)["simple_regret"].max() < 2.0)
         True
     """
-    return registered(name, make, OptimiserAgent, source, "box")
+    factory = Factory(make, ("box", "seed"), ("lower", "upper", "n_features"))
+    cls = factory.wrapping_class("agent", name, OptimiserAgent, make=staticmethod(partial(_make_by_name, factory)))
+    return register_agent(name, source=source)(cls)

@@ -1,0 +1,171 @@
+"""Argument binding for plain classes: decide by name which value each parameter of a user's function gets.
+
+A *role* is a value that the engine can pass, such as "arm" or "reward". A parameter has a role if its name is a usual
+one for it. Else it may have one by its position, where the documented order leaves no doubt.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass
+from inspect import Parameter, signature
+from typing import Any
+
+from ...errors import BadParameter
+
+# The usual names of each role, in lower case and without underscores.
+_NAMES = {
+    # of constructors
+    "n_arms": r"[kn]|(n|nb|no|num|number|k)?(of)?(arms|actions)|(n|nb|num|k)(arm|action|bandits)|(arm|action)s?count",
+    "seed": r".*seed|seed(value|no|number)|randomstate",
+    "rng": r"rng|prng|generator|nprandom",
+    "horizon": r"t|(time)?horizon|(n|num|total)(rounds|steps)",
+    "n_features": r"d|(n|num|context|feature)?(dims?|dimensions?)|(n|num)features",
+    "observation_sd": r"observationsd",
+    "adjacency": r"adjacency(matrix)?",
+    "problem": r"problem",
+    "box": r"box|bounds",
+    "lower": r"low|lower(bounds?)?|lb",
+    "upper": r"high|upper(bounds?)?|ub",
+    # of methods
+    "t": r"t|round|time|(time)?step",
+    "arm": r"[aik]|(chosen|selected|pulled|played|last)?(arm|action)(index|idx|id|chosen|pulled|played)?|choice|idx",
+    "reward": r"[ry]|(observed|last)?(reward|rew|payoff)|value|outcome",
+    "loss": r"loss|regret",
+    "context": r"context",
+    "features": r"xs?|xt|ctx|contexts|contextvector|features?|featurevector|state",
+    "arm_features": r"armfeatures",
+    "chosen_features": r"chosenfeatures",
+    "observations": r"observations|sideobs(ervations)?",
+    "costs": r"costs",
+    "available": r"(available|awake)(arms|actions)?",
+    "absent": r"(absent|sleeping)(arms|actions)?",
+    "point": r"xs?|point|params|solution|candidate",
+    "value": r"[yf]|fx|fval|value|loss|cost|objective",
+    "maximised": r"reward",
+}
+
+
+@dataclass(frozen=True)
+class Call:
+    """The arguments of a function: the role of each parameter that the engine fills.
+
+    Attributes:
+        positional: Roles of its first parameters, in order.
+        keywords: Roles of its other parameters, by name.
+        names: The parameter's name for each of these roles.
+        required: The roles whose parameters have no default.
+    """
+
+    positional: tuple[str, ...]
+    keywords: Mapping[str, str]
+    names: Mapping[str, str]
+    required: frozenset[str]
+
+    @staticmethod
+    def of(parameters: Sequence[Parameter], roles: Mapping[str, str]) -> Call:
+        """Return the call that gives the parameters these roles, which are listed by the parameter's name."""
+        keywords = dict(roles)
+        positional = []
+        for parameter in by_position(parameters):
+            if parameter.name not in keywords:
+                break
+            positional.append(keywords.pop(parameter.name))
+        names = {role: name for name, role in roles.items()}
+        required = frozenset(roles[p.name] for p in parameters if p.name in roles and is_required(p))
+        return Call(tuple(positional), keywords, names, required)
+
+    def without(self, roles: Collection[str]) -> Call:
+        """Return the call in which the parameters of these roles keep their defaults."""
+        names = {role: name for role, name in self.names.items() if role not in roles}
+        n = next((i for i, role in enumerate(self.positional) if role in roles), len(self.positional))
+        keywords = {name: role for role, name in names.items() if role not in self.positional[:n]}
+        return Call(self.positional[:n], keywords, names, self.required)
+
+    def __call__(self, function: Callable[..., Any], values: Mapping[str, Any], /, **more: Any) -> Any:
+        """Call the function with the values of its roles, and with more keyword arguments."""
+        for name, role in self.keywords.items():
+            more[name] = values[role]
+        return function(*[values[role] for role in self.positional], **more)
+
+
+def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequence[str] = ()) -> Call:
+    """Decide which value each parameter of a method gets.
+
+    Args:
+        function: A method of the user's object.
+        order: The roles of its documented form, such as ``("arm", "reward")``.
+        others: Further roles, which it gets only by name.
+
+    Raises:
+        BadParameter: A parameter without a default has no role.
+    """
+    parameters = parameters_of(function, order)
+    roles = named_roles(parameters, [*order, *others])
+    positional = by_position(parameters)
+    if len(positional) >= len(order):
+        for parameter, role in zip(positional, order, strict=False):
+            is_open = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
+            if is_open and role not in roles.values():
+                roles[parameter.name] = role
+    for parameter in parameters:
+        if is_required(parameter) and parameter.name not in roles:
+            known = ", ".join(role for role in (*order, *others) if role not in ("loss", "features", "maximised"))
+            raise BadParameter(
+                f"{written_call(function)} has the parameter '{parameter.name}', whose meaning is unknown: give it a "
+                f"default, or one of the names {known}"
+            )
+    return Call.of(parameters, roles)
+
+
+def parameters_of(function: Callable[..., Any], order: Sequence[str]) -> list[Parameter]:
+    """Return the named parameters of a function. ``*args``, or no signature at all, stands for the documented order."""
+    try:
+        parameters = list(signature(function).parameters.values())
+    except ValueError:  # compiled
+        parameters = [Parameter("args", Parameter.VAR_POSITIONAL)]
+    named = [p for p in parameters if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
+    if any(p.kind is p.VAR_POSITIONAL for p in parameters):
+        taken = named_roles([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
+        n = len(by_position(named))
+        named[n:n] = [Parameter(role, Parameter.POSITIONAL_ONLY) for role in order[n:] if role not in taken]
+    return named
+
+
+def named_roles(parameters: Sequence[Parameter], roles: Sequence[str]) -> dict[str, str]:
+    """Return the roles that the parameters have by their names, as a dict from name to role.
+
+    Of several candidates for a role, one without a default wins, and then a word against a letter. A tie gives none.
+    """
+
+    def rank(parameter: Parameter) -> tuple[bool, bool]:
+        return not is_required(parameter), len(parameter.name) == 1
+
+    found = {}
+    for role in roles:
+        candidates = sorted((p for p in parameters if is_name_of(role, p.name)), key=rank)
+        if len(candidates) == 1 or (candidates and rank(candidates[0]) < rank(candidates[1])):
+            found[candidates[0].name] = role
+    return found
+
+
+def is_name_of(role: str, name: str) -> bool:
+    """Return whether this is a usual name of a role, in any case and with any underscores."""
+    return re.fullmatch(_NAMES[role], name.lower().replace("_", "")) is not None
+
+
+def is_required(parameter: Parameter) -> bool:
+    """Return whether a parameter has no default."""
+    return parameter.default is parameter.empty
+
+
+def by_position(parameters: Sequence[Parameter]) -> list[Parameter]:
+    """Return the parameters that can be given by position."""
+    return [p for p in parameters if p.kind is not p.KEYWORD_ONLY]
+
+
+def written_call(function: Callable[..., Any]) -> str:
+    """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
+    names = ", ".join(p.name for p in parameters_of(function, ()))
+    return f"{getattr(function, '__name__', 'make')}({names})"
