@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 
 import numpy as np
+from numpy.random import mtrand
 
 
 class GlobalGenerators:
@@ -32,13 +33,13 @@ class GlobalGenerators:
         return np.asarray(state["key"]).tobytes(), state["pos"], self._python
 
     def __enter__(self) -> None:
-        self._outer = np.random.get_bit_generator(), random.getstate()
-        np.random.set_bit_generator(self._numpy)
+        self._outer = mtrand.get_bit_generator(), random.getstate()
+        mtrand.set_bit_generator(self._numpy)
         random.setstate(self._python)
 
     def __exit__(self, *exception: object) -> None:
         self._python = random.getstate()
         of_numpy, of_python = self._outer
         del self._outer
-        np.random.set_bit_generator(of_numpy)
+        mtrand.set_bit_generator(of_numpy)
         random.setstate(of_python)

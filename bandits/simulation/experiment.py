@@ -53,7 +53,7 @@ class Experiment:
     Attributes:
         name: Name of the experiment, in snake case. The run folder is named after it.
         environments: Environments, from `environment`.
-        agents: Agents, from `agent`.
+        agents: Agents, from `agent`. `Spec.in_group` gives environments their own agents.
         horizon: Number of rounds T.
         replications: Number of independent replications R of each cell.
         seed: Seed of all randomness; replication r uses (seed, r).
@@ -259,8 +259,12 @@ class Experiment:
                     raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
                 cells[cell.key] = cell
         if not cells and not lenient:
-            why = left_out[0] if left_out else "no agent and environment match a row of the joint sweep"
+            why = left_out[0] if left_out else "no agent and environment share a group, or a row of the joint sweep"
             raise UnsupportedProblem(f"no agent of '{self.name}' can play: {why}")
+        for spec in self.agents:
+            if not any(spec.meets(env_spec) for env_spec in self.environments):  # a mistyped group, most likely
+                groups = ", ".join(spec.groups)
+                warnings.warn(f"{spec.label} plays nowhere: no environment is in its group {groups}", stacklevel=2)
         return list(cells.values()), left_out
 
     def _check_size(self) -> None:

@@ -9,7 +9,7 @@ import numpy as np
 from gymnasium import Space, spaces
 
 from ...errors import BadParameter, UsageError
-from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, supports
+from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
 from ...numerics.streams import Streams
 from ...protocol import Feedback, Problem, Traits
 from ...text.wording import shortened
@@ -87,7 +87,7 @@ class Replications:
         self.problem = self._environment.problem
         if supports(self._environment, SupportsBegin):
             self._environment.begin(self._horizon)
-        if self.problem.box is not None:
+        if self.problem.box is not None and supports(self._environment, SupportsWatch):
             self._environment.watch(self)
         self._validator = RoundValidator(self.problem, MIN_LANES, replication)
         self._t = 1
