@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Sized
+from dataclasses import replace
 from numbers import Real
 from typing import Any
 
 import numpy as np
 
-from bandits.io.tables.matrices import names_file, read_matrix
+from bandits.io.graphs.graph import Graph, Nodes, numbered, of_matrix
+from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
+from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
+from bandits.io.tables.matrices import Cells, names_file, read_matrix, square_matrix
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray
-
-from .._graphs import Edges, Nodes, edges_of, is_graph_object, read_graph
 
 __all__ = ["NETWORKS", "gossip_matrix", "reached", "resolve"]
 
 
 NETWORKS = ("complete", "ring", "star", "grid", "erdos_renyi", "same_bandit")
+MAX_LEARNERS = 5_000  # of a given network: a declaration holds its N x N gossip matrix
 _ATTEMPTS = 10_000
 _LEARNERS = 24  # the default of the environment
 
@@ -49,37 +52,74 @@ def gossip_matrix(
 def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file by the means in it and a graph by its gossip matrix, whose size is the default of ``n_learners``.
 
+    The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in their order.
+
     Raises:
-        ValueError: A file holds no table of numbers, or the network is no graph on the learners 0..N-1.
+        ValueError: A file holds no table of numbers, or the network is no graph on the learners.
     """
     plain = dict(parameters)
-    means = parameters.get("means")
-    network = parameters.get("network")
-    if names_file(means):
-        plain["means"] = rows = read_matrix(means, "means").rows
-        for r, row in enumerate(rows, start=1):
-            if None in row:
-                raise ValueError(f"{means}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
-    if network is None or (isinstance(network, str | int | float) and not names_file(network)):
-        return plain
+    if names_file(parameters.get("means")):
+        plain["means"] = _means_in(parameters["means"])
     n = parameters.get("n_learners")
     assignment = parameters.get("assignment")
-    n = len(assignment) if n is None and isinstance(assignment, Sized) else n
+    if n is None and isinstance(assignment, Sized):
+        n = len(assignment)
     if not isinstance(n, Real | None):
         return plain  # the check of types refuses it
-    plain["network"] = _read(network, Nodes("network", "learner", None if n is None else int(float(n))))
-    if len(plain["network"]) != _LEARNERS:  # stored declarations that rely on the default stay as they are
-        plain.setdefault("n_learners", len(plain["network"]))
+    learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(float(n)))
+    names = given_names(parameters.get("learner_names"), learners)
+    keyed = by_name(assignment, "assignment")
+    size = None
+    if names is not None:
+        size = len(names)
+        learners = replace(learners, n=size)
+    if is_given_graph(parameters.get("network"), NETWORKS):
+        plain["network"], names = _read(parameters["network"], learners, names, assignment)
+        size = len(plain["network"])
+    if keyed is not None:
+        names = names or keys_as_names(keyed)
+        plain["assignment"] = values_in_order(keyed, names or numbered(len(keyed)), "assignment")
+        size = size or len(keyed)
+    plain.pop("learner_names", None)
+    if names is not None:
+        plain["learner_names"] = list(names)
+    if size not in (None, _LEARNERS):  # stored declarations that rely on the default stay as they are
+        plain.setdefault("n_learners", size)
     return plain
 
 
-def _read(network: Any, learners: Nodes) -> list[list[float]]:
-    """The gossip matrix of a network in any form; one that is given as such is checked later, by `_stochastic`."""
-    if is_graph_object(network):
-        return _of_graph(read_graph(network, learners))
-    table = read_matrix(network, "network", learners.n)
-    rows = [[entry or 0.0 for entry in row] for row in table.rows]
-    return rows if _holds_probabilities(rows, learners.n) else _of_graph(edges_of(table, learners))
+def _means_in(file: Any) -> list[list[float | None]]:
+    rows = read_matrix(file, "means").rows
+    for r, row in enumerate(rows, start=1):
+        if None in row:
+            raise ValueError(f"{file}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
+    return rows
+
+
+def _read(
+    network: Any, learners: Nodes, names: tuple[str, ...] | None, assignment: Any
+) -> tuple[list[list[float]], tuple[str, ...] | None]:
+    """The gossip matrix of a network in any form, and the names of its learners.
+
+    A gossip matrix that is given as such is checked later, by `_stochastic`.
+    """
+    found = load(network, learners)
+    if isinstance(found, Cells) and not is_edge_list(found, learners):
+        table = square_matrix(found)
+        rows = [[entry or 0.0 for entry in row] for row in table.rows]
+        if _holds_probabilities(rows, learners.n):
+            if table.header is None or len(table.header) != len(rows):
+                return rows, names
+            graph = matched(
+                of_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
+            )
+            return _weight_matrix(graph).tolist(), graph.names
+    graph = matched(read_graph(found, learners), learners, names, "assignment", assignment)
+    weights = _weight_matrix(graph)
+    if graph.form == "matrix" and _sum_to_one(weights).all():  # a sparse gossip matrix
+        return weights.tolist(), graph.names
+    np.fill_diagonal(weights, 0.0)
+    return _in_proportion(weights).tolist(), graph.names
 
 
 def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
@@ -92,10 +132,13 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
         return not all(len(row) in (2, 3) for row in rows)
     matrix = np.array(rows)
     height, width = matrix.shape
+    whole = matrix == np.round(matrix)
+    may_be_edges = width in (2, 3) and (whole & (matrix >= 0))[:, :2].all()
+    if may_be_edges and height != width:
+        return False
     if width == (n or height) and (matrix >= 0).all() and _sum_to_one(matrix).all():
         return True
-    whole = matrix == np.round(matrix)
-    if width in (2, 3) and (whole & (matrix >= 0))[:, :2].all():
+    if may_be_edges:
         return False
     if height != width:
         return bool(width == 1)
@@ -103,25 +146,28 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     return not (weights or np.isin(matrix, (0, 1)).all())
 
 
-def _of_graph(graph: Edges) -> list[list[float]]:
-    """Matrix of a graph: a learner asks each neighbour in proportion to the edge's weight, which is 1 by default.
+def _weight_matrix(graph: Graph) -> FloatArray:
+    """Weight with which the row's learner asks the column's, (N, N).
 
-    An edge of a directed graph points from the learner that asks to the one that is asked; parallel edges add up; loops
-    do not count. An edge list is undirected, and may name an edge in both directions.
+    An edge of a directed graph points from the learner that asks to the one that is asked. Parallel edges add up, but
+    an undirected edge list may name an edge in both directions.
     """
     weights = np.zeros((graph.n, graph.n))
-    for i, j, weight in graph.edges:
-        if graph.directed is None and weights[i, j] not in (0.0, weight):
+    repeats = graph.form == "edges" and not graph.directed
+    for i, j, weight in graph.edges():
+        if repeats and weights[i, j] not in (0.0, weight):
             raise ValueError(
-                f"the edge ({i}, {j}) of the network has the weights {weights[i, j]:g} and {weight:g}, but an edge "
-                "list is undirected. Pass a matrix or a networkx.DiGraph."
+                f"the edge {graph.edge_name(i, j)} of the network has the weights {weights[i, j]:g} and {weight:g}, "
+                "but an edge list is undirected. Pass a matrix or a networkx.DiGraph, or begin the file with the line "
+                "'# directed'."
             )
-        weights[i, j] = weight if graph.directed is None else weights[i, j] + weight
+        if repeats:
+            weights[i, j] = weight
+        else:
+            weights[i, j] += weight
         if not graph.directed:
             weights[j, i] = weights[i, j]
-    np.fill_diagonal(weights, 0.0)
-    rows: list[list[float]] = _in_proportion(weights).tolist()
-    return rows
+    return weights
 
 
 def _sum_to_one(matrix: FloatArray) -> BoolArray:

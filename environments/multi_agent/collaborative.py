@@ -27,6 +27,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits.io.graphs.graph import describe, numbered
 from bandits.network import Design, Network
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import lean_kernel, unsigned
@@ -107,12 +108,13 @@ class Collaborative(BaseEnvironment):
         means: M lists of K means instead of the reference instance, or the name of a file with them.
         rewards: "bernoulli" or "gaussian".
         sd: Standard deviation of Gaussian rewards.
-        assignment: The bandit of each learner. Default: learner i learns bandit i mod M.
+        assignment: The bandit of each learner, as a list or by name. Default: learner i learns bandit i mod M.
         network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
             or "same_bandit"; a learner asks a uniformly random neighbour. Or an N x N gossip matrix, whose row i has
-            the probabilities with which learner i asks each learner, or zeros if it never asks. Or an adjacency
-            or weight matrix, an undirected edge list, the name of a file with any of these, or a networkx graph on the
-            learners 0..N-1. Each of them also gives ``n_learners``.
+            the probabilities with which learner i asks each learner, or zeros if it never asks. Or a graph of at most
+            5,000 nodes, which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
+            or a file (CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek, Matrix Market). In a directed graph, an edge from i
+            to j means that i asks j: messages run against the arrows. Pass ``G.reverse()`` to turn them.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
         delay: Message delay: rounds until a message arrives.
@@ -121,6 +123,7 @@ class Collaborative(BaseEnvironment):
         away: Outages [learner, first round, last round], in which a learner plays on, but neither sends nor receives.
         splits: Network partitions [first round, last round, n], in which nothing passes between the learners below n
             and the others.
+        learner_names: Name of each learner, in order. Default: the names of the network's nodes.
     """
 
     examples = (
@@ -146,6 +149,8 @@ class Collaborative(BaseEnvironment):
             "peers": 2,
         },
     )
+    later_parameters = ("learner_names",)
+    naming_parameters = ("learner_names",)
     resolve = staticmethod(resolve)
 
     def __init__(
@@ -167,6 +172,7 @@ class Collaborative(BaseEnvironment):
         budget: int | None = None,
         away: Sequence[Sequence[int]] = (),
         splits: Sequence[Sequence[int]] = (),
+        learner_names: Sequence[str] | None = None,
     ) -> None:
         self.means = _means(means, n_bandits, n_arms, rewards)
         self.bandit = _assignment(assignment, n_learners, self.means.shape[0])
@@ -181,6 +187,8 @@ class Collaborative(BaseEnvironment):
             at_least("peers", peers, 1)
         n_arms = self.means.shape[1]
         self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed)
+        self.note = None if isinstance(network, str) else _network_note(self.gossip)
+        self._names = learner_names or numbered(n_learners)
         self.network = Network(
             streams.network, self.gossip, n_arms, delay=delay, loss=loss, budget=budget, away=away, splits=splits
         )
@@ -292,7 +300,7 @@ class Collaborative(BaseEnvironment):
         for m in np.unique(self.bandit[~served]):  # whom none of its best arms reaches
             missed = np.flatnonzero(~served & (self.bandit == m))
             cause = "no path of gossip" if has_source[missed[0]] else f"nobody keeps arm {self.best[m]}"
-            unreached.append(f"bandit {m}: learners {', '.join(map(str, missed))} ({cause})")
+            unreached.append(f"bandit {m}: learners {', '.join(self._names[i] for i in missed.tolist())} ({cause})")
         return unreached
 
     def bound(self) -> Bound:
@@ -341,6 +349,14 @@ def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
     means[np.arange(n_bandits), (best + 1) % n_arms] = 0.85
     means[np.arange(n_bandits), best] = 0.95
     return means
+
+
+def _network_note(gossip: FloatArray) -> str:
+    """The line in which a run says which network it plays."""
+    asks = gossip > 0
+    if np.array_equal(asks, asks.T):
+        return f"Network: {describe(asks)}."
+    return f"Network: {describe(asks)}; an edge from i to j lets i hear j."
 
 
 def _means(

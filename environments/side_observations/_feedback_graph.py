@@ -5,22 +5,23 @@ from __future__ import annotations
 import math
 import warnings
 from collections.abc import Sequence, Sized
-from typing import Any, Literal, cast
+from typing import Any, Literal, cast, get_args
 
 import numpy as np
 
+from bandits.io.graphs.graph import describe
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import BoolArray, FloatArray
 from bandits.theory.information_lp import warn_of_zeros
 
 from .._checks import implied, vector, within
-from ._given_graph import resolve
+from ._given_graph import MAX_ARMS, BuiltIn, resolve
 
-__all__ = ["Entry", "Graph", "Sigma", "Weights", "instance", "resolve"]
+__all__ = ["Entry", "Graph", "Sigma", "Weights", "graph_note", "instance", "named_arms", "resolve"]
 
 Entry = float | str | None
 Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
-Graph = Literal["standard", "full", "cycle", "star", "revealing", "random"] | Sequence[Sequence[int]]
+Graph = BuiltIn | Sequence[Sequence[int]]
 Weights = Literal["sigma", "precision", "ignore"]
 
 _SEED = 15101508  # of the numbered draws, whatever the seed of the run
@@ -46,6 +47,7 @@ def instance(
     within("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     read = resolve(given | {"weights": weights} | ({"directed": True} if directed else {}))  # for direct construction
+    means = read["means"]
     sigma = read["sigma"]
     graph = read.get("graph")
     n_arms = read["n_arms"]
@@ -92,6 +94,22 @@ def instance(
     return mean, _observable(levels)
 
 
+def graph_note(graph: Graph | None, levels: FloatArray) -> str | None:
+    """Return the line in which a run says which graph it plays; None for a built-in one, which its label names."""
+    if isinstance(graph, str) and graph in get_args(BuiltIn):
+        return None
+    return f"Feedback graph: {describe(np.isfinite(levels))}."
+
+
+def named_arms(arm_names: Sequence[str] | None, n_arms: int) -> tuple[str, ...] | None:
+    """Return the names of the arms for `Problem`, checked against their number."""
+    if arm_names is None:
+        return None
+    if len(arm_names) != n_arms:
+        raise ValueError(f"arm_names has {len(arm_names)} names, but there are {n_arms} arms")
+    return tuple(arm_names)
+
+
 def _listed_loops(graph: Graph | None) -> list[int]:
     """Arms for which the graph itself has a self-loop: pairs [i, i], and the arm that reveals all."""
     if graph is None or isinstance(graph, str):
@@ -122,7 +140,7 @@ def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
         return implied("n_arms", n_arms, len(of_each), "means or sigma")
     if n_arms is None:
         raise ValueError("The number of arms is unknown. Pass means, or n_arms to draw them at random.")
-    return within("n_arms", n_arms, 1, 4096)
+    return within("n_arms", n_arms, 1, MAX_ARMS)
 
 
 def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:

@@ -4,129 +4,200 @@ from __future__ import annotations
 
 import math
 import os
-from collections.abc import Collection, Mapping, Sized
+from collections.abc import Collection, Mapping, Sequence, Sized
+from dataclasses import replace
 from numbers import Real
-from typing import Any
+from typing import Any, Literal, get_args
 
 import numpy as np
 
+from bandits.io.graphs.graph import Graph, Nodes, are_whole, names_of, numbered
+from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
+from bandits.io.graphs.read import is_given_graph, read_graph
+from bandits.io.graphs.values import read_values
 from bandits.io.tables.frames import is_frame
-from bandits.io.tables.matrices import names_file, read_matrix
+from bandits.io.tables.matrices import names_file, read_cells, square_matrix
 
-from .._graphs import Edges, Nodes, is_graph_object, read_graph
+__all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
-__all__ = ["resolve"]
+MAX_ARMS = 10_000  # the environments hold K x K noise levels
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
+
+BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random"]
+Names = tuple[str, ...] | None
 
 
 def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS)) -> dict[str, Any]:
     """Replace a file or frame for sigma by its matrix, and a graph by its edges, or with weights by its noise matrix.
 
-    ``meanings`` are the values that the environment allows for ``weights``.
+    The names of the nodes go to ``arm_names``, and ``means`` by name become a list in their order.
+
+    Args:
+        parameters: The parameters as the user gave them, or as this function returned them.
+        meanings: The values that the environment allows for ``weights``.
 
     Raises:
-        ValueError: The file holds no square matrix, the graph's nodes are not the arms 0..K-1, or the meaning of its
-            weights or self-loops is not given.
+        ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of its weights
+            or self-loops is not given.
     """
     plain = dict(parameters)
-    sigma, graph, means = (parameters.get(name) for name in ("sigma", "graph", "means"))
-    n_arms = len(means) if isinstance(means, Sized) else parameters.get("n_arms")
+    if names_file(plain.get("means")):
+        plain["means"] = read_values(plain["means"], "means")
+    means = plain.get("means")
+    n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
     if isinstance(means, str) or not isinstance(n_arms, Real | None):
         return plain  # the check of types refuses it
-    arms = Nodes("graph", "arm", None if n_arms is None else int(float(n_arms)))
+    arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(float(n_arms)))
+    arms.check_size(arms.n or 0)
+    names = given_names(plain.get("arm_names"), arms)
+    if names is not None:
+        arms = replace(arms, n=len(names))
+    keyed = by_name(means, "means")
+    sigma = plain.get("sigma")
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        plain["sigma"] = _square(sigma, arms.n)
-    if graph is None or (isinstance(graph, str | int | float) and not names_file(graph)):
-        return plain
-    if parameters.get("weights") is None and _are_cliques(graph, bool(parameters.get("directed")), arms.n):
-        return plain
-    read = read_graph(graph, arms)
-    if n_arms is None:
-        plain["n_arms"] = read.n
-    return _with_graph(plain, read, meanings)
+        plain["sigma"], names = _noise_matrix(sigma, arms, names, means)
+    if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, keyed):
+        graph = read_graph(plain["graph"], arms, weighted=plain.get("weights") != "ignore")
+        graph = matched(graph, arms, names, "means", means)
+        names = graph.names
+        if n_arms is None:
+            plain["n_arms"] = graph.n
+        plain = _with_graph(plain, graph, meanings)
+    if keyed is not None:
+        names = names or keys_as_names(keyed)
+        plain["means"] = values_in_order(keyed, names or numbered(len(keyed)), "means")
+    plain.pop("arm_names", None)
+    if names is not None:
+        plain["arm_names"] = list(names)
+    return plain
 
 
-def _square(source: Any, n_arms: int | None) -> list[list[float]]:
-    """The matrix in a file or frame, an empty cell standing for infinity."""
-    rows = read_matrix(source, "sigma", n_arms).rows
+def _noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
+    """The matrix in a file or frame, an empty cell standing for infinity, and the names of the arms."""
+    rows, header = square_matrix(read_cells(source, "sigma", arms.n))
     for r, row in enumerate(rows, start=1):
         if len(row) != len(rows):
+            table = "the table" if is_frame(source) else source
             raise ValueError(
-                f"{'the table' if is_frame(source) else source}: row {r} of {len(rows)} has {len(row)} entries, "
-                "expected a K x K matrix for sigma"
+                f"{table}: row {r} of {len(rows)} has {len(row)} entries, expected a K x K matrix for sigma"
             )
-    return [[math.inf if level is None else level for level in row] for row in rows]
+    levels = [[math.inf if level is None else level for level in row] for row in rows]
+    keyed = by_name(means, "means")
+    if not header or not names_of(header) or len(set(header)) < len(header):
+        return levels, names
+    order = names or tuple(header)
+    if set(order) != set(header) or (keyed is not None and keyed.keys().isdisjoint(header)):
+        return levels, names  # labels of another kind, such as V1, V2, ...
+    position = {label: k for k, label in enumerate(header)}
+    return [[levels[position[i]][position[j]] for j in order] for i in order], order
 
 
-def _are_cliques(graph: Any, directed: bool, n_arms: int | None) -> bool:
-    """Whether these are lists of arms that cannot be a matrix: none names an arm twice, but for a self-loop [i, i]."""
-    if n_arms is None or is_graph_object(graph) or not isinstance(graph, list | tuple | np.ndarray):
+def _is_plain(parameters: Mapping[str, Any], arms: Nodes, keyed: Mapping[str, Any] | None) -> bool:
+    """Whether the graph is stored as it is: lists of arms by their positions, which are edges or cliques."""
+    names = parameters.get("arm_names")
+    if names is not None:
+        numbers_are_names = not all(isinstance(name, str) for name in names)
+    else:
+        keys = keyed and keys_as_names(keyed)
+        numbers_are_names = bool(keys and are_whole(keys))
+    if numbers_are_names or parameters.get("weights") is not None or arms.n is None:
         return False
-    rows = read_matrix(graph, "graph").rows
-    if not all(entry is not None and entry.is_integer() for row in rows for entry in row):
+    return _are_cliques(parameters["graph"], bool(parameters.get("directed")), arms.n)
+
+
+def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
+    """Whether these are lists of arms that cannot be a matrix: none names an arm twice, but for a self-loop [i, i]."""
+    rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
+    if not isinstance(rows, list | tuple) or not all(isinstance(row, Collection) for row in rows):
+        return False
+    if not all(isinstance(arm, Real) and float(arm).is_integer() for row in rows for arm in row):
         return False
     if [len(row) for row in rows] == [n_arms] * n_arms:
-        return n_arms == 2 and (rows == [[0, 1], [1, 0]] or (directed and rows == [[1, 0], [0, 1]]))
-    if any(len(row) == 3 and isinstance(row[2], Mapping) for row in graph if isinstance(row, list | tuple)):
-        return False  # edges with their attributes
+        pairs = [list(row) for row in rows]
+        return pairs == [[0, 1], [1, 0]] or (directed and pairs == [[1, 0], [0, 1]])
     large = [row for row in rows if len(row) > 2]
+    if not large and len({arm for row in rows for arm in row}) == n_arms:
+        return all(0 <= arm < n_arms for row in rows for arm in row)  # else all nodes are there, under other numbers
     return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
 
 
-def _with_graph(parameters: dict[str, Any], graph: Edges, meanings: Collection[str]) -> dict[str, Any]:
+def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str]) -> dict[str, Any]:
     """The parameters with the graph as sorted pairs, or as a noise matrix if its weights count."""
     directed = _is_directed(graph, parameters.get("directed"))
-    edges = graph.edges
-    if directed and graph.directed is False:  # a symmetric matrix
-        edges = edges + [(j, i, weight) for i, j, weight in edges if i != j]
+    edges = graph.edges()
+    if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once
+        edges += [(j, i, weight) for i, j, weight in edges if i != j]
     looped = {i for i, j, _ in edges if i == j}
     self_loops = parameters.get("self_loops")
-    weights = parameters.pop("weights", None)
-    if self_loops is None and graph.from_matrix and 0 < len(looped) < graph.n:
+    if self_loops is None and graph.form == "matrix" and 0 < len(looped) < graph.n:
         raise ValueError(
             f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "
             "if every arm observes itself, or self_loops=False if only these do."
         )
-    allowed = " or ".join(_MEANINGS[meaning] for meaning in meanings)
-    if weights not in (None, *meanings):
-        raise ValueError(f"weights must be {allowed}, got {weights!r}")
-    for i, j, weight in edges if weights is None else ():
-        if weight != 1.0:
-            raise ValueError(
-                f"the edge ({i}, {j}) of the graph has the weight {weight:g}. Say what weights mean: weights={allowed}."
-            )
+    weights = parameters.pop("weights", None)
+    _check_meaning(graph, weights, meanings)
     if weights in ("sigma", "precision"):
         own = math.inf if self_loops is False else parameters.get("sigma", 1.0)
-        levels = _levels(graph._replace(edges=edges, directed=directed), weights, own)
-        return {k: v for k, v in parameters.items() if k not in ("graph", "directed", "self_loops")} | {"sigma": levels}
-    pairs = {(i, j) if directed else (min(i, j), max(i, j)) for i, j, _ in edges if i != j or self_loops is False}
+        kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
+        return kept | {"sigma": _levels(graph, edges, directed, weights, own)}
+    pairs = {(i, j) for i, j, _ in edges if i != j or self_loops is False}
+    if directed:
+        parameters = parameters | {"directed": True}
+    else:
+        pairs = {(min(pair), max(pair)) for pair in pairs}
     listed = [[i, j] for i, j in sorted(pairs)]
     if graph.n == 2 and len(listed) == 2 and self_loops is False:
         listed.append(listed[-1])  # two pairs of two arms would look like a matrix
-    return parameters | {"graph": listed} | ({"directed": True} if directed else {})
+    return {**parameters, "graph": listed}
 
 
-def _is_directed(graph: Edges, stated: bool | None) -> bool:
-    if stated is None or graph.directed is None:
-        return bool(stated or graph.directed)
-    if stated != graph.directed and not (stated and graph.from_matrix):
+def _is_directed(graph: Graph, stated: bool | None) -> bool:
+    """Whether the graph is played as a directed one. The parameter overrules what an edge list says of itself."""
+    if stated is None:
+        return bool(graph.directed)
+    if graph.form != "edges" and stated != graph.directed and not (stated and graph.form == "matrix"):
         kind = "directed" if graph.directed else "undirected"
         raise ValueError(f"the graph is {kind}, but directed={stated}: leave directed out")
-    return stated
+    return bool(stated)
 
 
-def _levels(graph: Edges, weights: str, own: Any) -> list[list[float]]:
+def _check_meaning(graph: Graph, weights: Any, meanings: Collection[str]) -> None:
+    """Refuse an unknown meaning of the weights, and a weighted graph without one."""
+    allowed = " or ".join(_MEANINGS[meaning] for meaning in meanings)
+    if weights not in (None, *meanings):
+        raise ValueError(f"weights must be {allowed}, got {weights!r}")
+    if weights is None:
+        for e in np.flatnonzero(graph.weights != 1.0):
+            raise ValueError(
+                f"the edge {graph.edge_name(*graph.ends[e])} of the graph has the weight {graph.weights[e]:g}. Say "
+                f"what weights mean: weights={allowed}."
+            )
+
+
+def _levels(
+    graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str, own: Any
+) -> list[list[float]]:
     """The noise matrix of a weighted graph; an arm without a self-loop observes itself at the level ``own``."""
     if not isinstance(own, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
     found: dict[tuple[int, int], float] = {}
-    for i, j, weight in graph.edges:
-        level = weight if weights == "sigma" else 1.0 / math.sqrt(weight) if weight else math.inf
-        for pair in [(i, j)] if graph.directed else [(i, j), (j, i)]:
+    for i, j, weight in edges:
+        level = weight if weights == "sigma" else _level_of_precision(weight)
+        pairs = [(i, j)] if directed else [(i, j), (j, i)]
+        for pair in pairs:
             if found.setdefault(pair, level) != level:
                 raise ValueError(
-                    f"the edge ({i}, {j}) of the graph has two weights. Keep one, or pass directed=True for a list of "
-                    "directed edges."
+                    f"the edge {graph.edge_name(i, j)} of the graph has two weights. Keep one, or pass directed=True "
+                    "for a list of directed edges."
                 )
-    return [[found.get((i, j), float(own) if i == j else math.inf) for j in range(graph.n)] for i in range(graph.n)]
+    levels = np.full((graph.n, graph.n), math.inf)
+    np.fill_diagonal(levels, float(own))
+    for pair, level in found.items():
+        levels[pair] = level
+    rows: list[list[float]] = levels.tolist()
+    return rows
+
+
+def _level_of_precision(precision: float) -> float:
+    return 1.0 / math.sqrt(precision) if precision else math.inf

@@ -36,7 +36,7 @@ from bandits.theory.information_lp import gaps, lower_bound
 
 from .._base import BaseEnvironment
 from ..stochastic.bernoulli import bernoulli_lai_robbins, probabilities
-from ._feedback_graph import Graph, instance, resolve
+from ._feedback_graph import Graph, graph_note, instance, named_arms, resolve
 
 __all__ = ["BernoulliSideObservations"]
 
@@ -58,7 +58,7 @@ class BernoulliSideObservations(BaseEnvironment):
     Args:
         graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
             cliques, an adjacency matrix, a file, or a networkx graph.
-        means: Success probability of each arm. Default: drawn uniformly from [0, 1].
+        means: Success probability of each arm, as a list or by name. Default: drawn uniformly from [0, 1].
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor the graph gives it.
         density: Probability of each directed edge, for the graph "random".
@@ -66,12 +66,15 @@ class BernoulliSideObservations(BaseEnvironment):
         self_loops: True: every arm observes itself. False: only those for which ``graph`` has a self-loop. Default:
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
+        arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
     """
 
     examples = (
         {"means": [0.5, 0.7, 0.4, 0.3], "graph": [[0, 1], [2, 3]]},
         {"means": [0.2, 0.7, 0.5], "graph": "revealing", "self_loops": False},
     )
+    later_parameters = ("arm_names",)
+    naming_parameters = ("arm_names",)
 
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -90,6 +93,7 @@ class BernoulliSideObservations(BaseEnvironment):
         draw: int = 0,
         self_loops: bool | None = None,
         weights: Literal["ignore"] | None = None,
+        arm_names: Sequence[str] | None = None,
     ) -> None:
         self.means, levels = instance(means, 0.5, graph, directed, n_arms, density, draw, self_loops, weights)
         probabilities(self.means[:, None])
@@ -100,7 +104,13 @@ class BernoulliSideObservations(BaseEnvironment):
         self._lanes = np.arange(streams.size)
         self._observations = empty((self.means.size, streams.size))
         self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
-        self.problem = Problem(n_arms=self.means.size, reward_range=(0.0, 1.0), observation_sd=levels)
+        self.note = graph_note(graph, levels)
+        self.problem = Problem(
+            n_arms=self.means.size,
+            arm_names=named_arms(arm_names, self.means.size),
+            reward_range=(0.0, 1.0),
+            observation_sd=levels,
+        )
 
     def step(self, t: int, action: IntArray) -> Feedback:
         seen = self._observations

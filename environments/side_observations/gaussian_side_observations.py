@@ -34,7 +34,7 @@ from bandits.registry import register_environment
 from bandits.theory.information_lp import gaps, lower_bound
 
 from .._base import BaseEnvironment
-from ._feedback_graph import Graph, Sigma, Weights, instance, resolve
+from ._feedback_graph import Graph, Sigma, Weights, graph_note, instance, named_arms, resolve
 
 __all__ = ["GaussianSideObservations"]
 
@@ -95,7 +95,8 @@ class GaussianSideObservations(BaseEnvironment):
     run or on the replication.
 
     Args:
-        means: Mean of each arm. Default: drawn uniformly from [0, 1].
+        means: Mean of each arm: a list, a dict or Series by the names of the nodes, or a file with either. Default:
+            drawn uniformly from [0, 1].
         sigma: Standard deviations of the observations, in one of four forms. (1) A K x K noise matrix, whose row is the
             arm played and whose column is the arm observed. Use inf, "inf" or null for no observation, and 0 for a
             noiseless one. (2) The name of a CSV, Parquet or .npy file with this matrix, where an empty cell also means
@@ -105,8 +106,8 @@ class GaussianSideObservations(BaseEnvironment):
             (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe it),
             "revealing" (arm 0 observes all) or "random" (each other arm with probability ``density``). Or lists of arms
             that observe each other: pairs are the edges of an undirected graph, and disjoint lists are cliques. Or a
-            K x K adjacency matrix, whose row is the arm played. Or the name of a file with this matrix or with edges.
-            From Python, also a networkx graph whose nodes are the arms 0..K-1.
+            K x K adjacency matrix, whose row is the arm played. Or a networkx graph. Or a file: CSV, SNAP, KONECT,
+            GML, GraphML, GEXF, Pajek or Matrix Market. Nodes may have names or any numbers; the limit is 10,000.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
@@ -115,6 +116,7 @@ class GaussianSideObservations(BaseEnvironment):
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
             (1 / variance) or "ignore". An arm without a self-loop of its own observes itself at the level ``sigma``.
+        arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
     """
 
     examples = (
@@ -124,7 +126,8 @@ class GaussianSideObservations(BaseEnvironment):
         {"means": [0.4, 0.6, 0.5], "graph": [[0, 1], [1, 2], [2, 1]], "directed": True},
         {"graph": "random", "n_arms": 10, "density": 0.3, "sigma": [0.5, 2.0], "draw": 3},
     )
-    later_parameters = ("self_loops", "weights")
+    later_parameters = ("self_loops", "weights", "arm_names")
+    naming_parameters = ("arm_names",)
     resolve = staticmethod(resolve)
 
     def __init__(
@@ -140,6 +143,7 @@ class GaussianSideObservations(BaseEnvironment):
         draw: int = 0,
         self_loops: bool | None = None,
         weights: Weights | None = None,
+        arm_names: Sequence[str] | None = None,
     ) -> None:
         self.means, self.sigma = instance(means, sigma, graph, directed, n_arms, density, draw, self_loops, weights)
         n_arms = self.means.size
@@ -151,8 +155,12 @@ class GaussianSideObservations(BaseEnvironment):
         self._feedback = Feedback(empty(streams.size), empty(streams.size), self._observations)
         self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
         own = np.ascontiguousarray(np.diag(self.sigma))
+        self.note = graph_note(graph, self.sigma)
         self.problem = Problem(
-            n_arms=n_arms, noise_sd=own if np.isfinite(own).all() else None, observation_sd=self.sigma.copy()
+            n_arms=n_arms,
+            arm_names=named_arms(arm_names, n_arms),
+            noise_sd=own if np.isfinite(own).all() else None,
+            observation_sd=self.sigma.copy(),
         )
 
     def step(self, t: int, action: IntArray) -> Feedback:

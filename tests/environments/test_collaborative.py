@@ -271,7 +271,7 @@ BAD = [
     ({"n_learners": 2, "n_bandits": 2, "assignment": [0]}, "assignment has 1 entries, expected 2"),
     ({"n_learners": 2, "n_bandits": 1, "network": [[0, 0.9], [1, 0]]}, "row 0 of network sums to 0.9, expected 1"),
     ({"n_learners": 2, "n_bandits": 1, "network": [[0, 1], [2, -1]]}, r"network\[1\]\[1\] = -1 is not a probability"),
-    ({"n_learners": 2, "n_bandits": 1, "network": [[0, 1]]}, "network has 1 rows, expected 2"),
+    ({"n_learners": 2, "n_bandits": 1, "network": [[0.5, 0.5]]}, "network has 1 rows, expected 2"),
     ({"n_learners": 2, "n_bandits": 1, "network": [[0], [1]]}, r"network\[0\] has 1 entries, expected 2"),
     ({"network": "circle"}, "network must be complete, ring"),
     ({"network": "missing.csv"}, "cannot read missing.csv"),

@@ -47,7 +47,7 @@ def test_a_file_is_the_matrix_in_it(folder, file):
         Path(file).write_text(rows)
     spec = declared(sigma=file)
     assert spec.build(Streams(0, 2)).sigma.tolist() == SIGMA
-    assert spec.parameters == declared(sigma=SIGMA).parameters == declared(sigma=Path(file)).parameters
+    assert spec.identity == declared(sigma=SIGMA).identity == declared(sigma=Path(file)).identity
     assert spec.label == declared(sigma=SIGMA).label
 
 
@@ -181,12 +181,7 @@ def nodes(*names):
     ("graph", "how", "message"),
     [
         (networkx.path_graph(5), {}, "the graph has 5 nodes, but there are 4 arms"),
-        (
-            nodes("a", "b", "c", "d"),
-            {},
-            r"must be the arms 0\.\.3\. Relabel them with networkx.convert_node_labels_to_integers",
-        ),
-        (nodes(1, 2, 3, 4), {}, r"must be the arms 0\.\.3"),
+        (nodes(1, "1", 2, 3), {}, "two nodes of the graph have the same name"),
         (networkx.DiGraph([(0, 1), (2, 3)]), {"directed": False}, "the graph is directed, but directed=False"),
         (networkx.path_graph(4), {"directed": True}, "the graph is undirected, but directed=True"),
     ],

@@ -1,16 +1,14 @@
-"""Matrices from arrays, data frames and files, without the labels of their rows and columns.
+"""Matrices from arrays, data frames and files, with the labels of their rows and columns set apart.
 
 A file is text, a spreadsheet, Parquet, Feather or NumPy's ``.npy``. Text may have the header and the index that pandas
-writes. Where rows and columns have the same labels, they are aligned; labels that number them 0..n-1 give their order.
+writes. Where rows and columns have the same labels, they are aligned; labels that are numbers give their order.
 """
 
 from __future__ import annotations
 
-import ast
 import io
 import os
-import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -20,11 +18,12 @@ from .cells import numbers_in
 from .files import content_of
 from .formats import _columnar, rows_in, unpacked
 from .frames import is_frame, pandas_frame
-from .number_files import ENDINGS, _number
+from .number_files import ENDINGS, number_in
+from .workbooks import is_workbook
 
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 
-_EDGE = re.compile(rb"\S+ \S+ \{")  # as networkx writes one: 0 1 {'weight': 2}
+_NUMPY = b"\x93NUMPY"
 
 
 class Matrix(NamedTuple):
@@ -34,10 +33,60 @@ class Matrix(NamedTuple):
     header: list[str] | None = None
 
 
+class Cells(NamedTuple):
+    """A table whose cells are not converted yet.
+
+    Attributes:
+        name: Its file or parameter, for messages.
+        lines: Its rows.
+        row_labels: Its index; None if it has none.
+        header: Labels of the columns; None if it has none.
+        in_file: Whether it is from text or a spreadsheet, where labels stand among the rows until `with_labels`.
+        named_axes: Whether it says what its rows and its columns stand for, as ``pandas.crosstab`` does.
+        comments: The lines of comment in its file.
+    """
+
+    name: str
+    lines: list[Line]
+    row_labels: list[str] | None = None
+    header: list[str] | None = None
+    in_file: bool = False
+    named_axes: bool = False
+    comments: Sequence[str] = ()
+
+    @property
+    def is_square(self) -> bool:
+        """Whether it has as many cells in each row as it has rows."""
+        return all(len(row) == len(self.lines) for _, row in self.lines)
+
+    @property
+    def labels_nodes(self) -> bool:
+        """Whether rows and columns are labelled with the same kind of thing, and not merely counted from 0."""
+        if not self.row_labels or not self.header:
+            return False
+        if len(set(self.row_labels)) < len(self.row_labels) or len(set(self.header)) < len(self.header):
+            return False
+        if self.named_axes:
+            return True
+        if set(self.row_labels) == set(self.header):
+            return not _counts(self.header)
+        # A selection of a frame's rows has arbitrary numbers as its index.
+        return (
+            not _counts(self.row_labels) and not _counts(self.header) and bool(set(self.row_labels) & set(self.header))
+        )
+
+    @property
+    def is_crosstab(self) -> bool:
+        """Whether rows and columns are nodes, but not the same ones."""
+        if not self.labels_nodes or set(self.row_labels or ()) == set(self.header or ()):
+            return False
+        shared = set(self.row_labels or ()) & set(self.header or ())
+        return bool(shared) or not self.is_square
+
+
 def names_file(value: Any) -> bool:
-    """Whether it is a path, or a word that ends like the name of a file with numbers."""
-    endings = (*ENDINGS, ".npy", ".edgelist", ".edges")
-    return isinstance(value, os.PathLike) or (isinstance(value, str) and value.lower().endswith(endings))
+    """Return whether it is a path, or a word that ends like the name of a file with numbers."""
+    return isinstance(value, os.PathLike) or (isinstance(value, str) and value.lower().endswith((*ENDINGS, ".npy")))
 
 
 def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
@@ -45,112 +94,105 @@ def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
 
     Args:
         source: The matrix, or the path of its file.
-        name: What messages call it, unless it is a file.
+        name: Its name in messages, unless it is a file.
         size: The number of columns that is expected, if known. It tells a header of numbers from a row.
 
     Raises:
-        ValueError: The file cannot be read, a cell is not a number, or the labels leave the order in doubt.
+        ValueError: The file cannot be read, a cell is not a number, or the labels are in doubt.
     """
-    if isinstance(source, str | os.PathLike):
-        name = os.fspath(source)
-        source, lines = _load(name)
-        if source is None:
-            return _in_order(name, *_without_labels(name, lines, size))
+    return _aligned(read_cells(source, name, size))
+
+
+def read_cells(source: Any, name: str, size: int | None = None) -> Cells:
+    """Read the cells and labels of a table; the arguments are those of `read_matrix`."""
+    if not isinstance(source, str | os.PathLike):
+        return cells_of(source, name)
+    file = os.fspath(source)
+    content = content_of(file)
+    try:
+        table = file_cells(unpacked(content), file)
+    except Exception as error:
+        raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
+    return with_labels(table, size) if table.in_file else table
+
+
+def cells_of(source: Any, name: str) -> Cells:
+    """Return the cells of a data frame, an array or lists."""
     if is_frame(source):
         frame = source if hasattr(source, "iloc") else pandas_frame(source)
         if frame.ndim == 2:
-            return _in_order(name, *_of_frame(frame))
-    source = source.toarray() if hasattr(source, "toarray") else source
+            return _of_frame(frame, name)
+    if hasattr(source, "toarray"):
+        source = source.toarray()
     rows = source.tolist() if isinstance(source, np.ndarray) else source
     if not isinstance(rows, Iterable) or isinstance(rows, Mapping):
         raise ValueError(f"{name} must be a matrix, a list of edges, a graph or a file, got a {type(rows).__name__}")
-    lines = [(r, list(row) if _is_row(row) else [row]) for r, row in enumerate(rows, start=1)]
-    return Matrix(_numbers(name, lines))
+    return Cells(name, [(r, _cells_in(row)) for r, row in enumerate(rows, start=1)])
 
 
-def _is_row(value: Any) -> bool:
-    return isinstance(value, Iterable) and not isinstance(value, str)
+def is_text(content: bytes) -> bool:
+    """Return whether an unpacked file is text, and no array, frame or spreadsheet."""
+    return not content.startswith((_NUMPY, b"PAR1", b"ARROW1", b"FEA1")) and not is_workbook(content)
 
 
-def _load(file: str) -> tuple[Any, list[Line]]:
-    """The array or frame in a file; or None and its lines, for text and spreadsheets."""
-    content = content_of(file)
-    try:
-        content = unpacked(content)
-        if content.startswith(b"\x93NUMPY"):
-            return np.load(io.BytesIO(content), allow_pickle=False), []
-        if (frame := _columnar(content)) is not None:
-            return frame, []
-        if _EDGE.match(content):
-            edges = [line.split(maxsplit=2) for line in content.decode().splitlines() if line.strip()]
-            return [[i, j, ast.literal_eval(attributes)] for i, j, attributes in edges], []
-        lines = [(r, row) for r, row in rows_in(content) if not str(row[0]).startswith("#")]
-    except Exception as error:
-        raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
+def file_cells(content: bytes, file: str) -> Cells:
+    """Return the cells of an unpacked file, without the rows that begin with #."""
+    if content.startswith(_NUMPY):
+        return cells_of(np.load(io.BytesIO(content), allow_pickle=False), file)
+    if (frame := _columnar(content)) is not None:
+        return cells_of(frame, file)
+    return Cells(file, [(r, row) for r, row in rows_in(content) if not str(row[0]).startswith("#")], in_file=True)
+
+
+def with_labels(table: Cells, size: int | None) -> Cells:
+    """Take the index and the header, if it has them, from the rows of a file with about ``size`` columns."""
+    lines = _without_margins(table.lines, size)
     if not lines:
-        raise ValueError(f"{file} holds no numbers")
-    return None, lines
-
-
-def _of_frame(frame: Any) -> tuple[list[Line], list[str] | None, list[str] | None]:
-    """The lines, the index and the header of a data frame."""
-    if frame.shape[1] and frame.columns[0] in ("", "Unnamed: 0"):  # an index that was read as a column
-        frame = frame.set_index(frame.columns[0])
-    cells = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
-    return list(enumerate(cells, start=1)), [*map(_label, frame.index)], [*map(_label, frame.columns)]
-
-
-def _without_labels(
-    file: str, lines: list[Line], size: int | None
-) -> tuple[list[Line], list[str] | None, list[str] | None]:
-    """The lines of a text, its index and its header; None for those that it does not have."""
+        raise ValueError(f"{table.name} holds no numbers")
+    table = table._replace(lines=lines)
     top = [_label(cell) for cell in lines[0][1]]
-    side = [_label(row[0]) for _, row in lines]
     if len(lines) == 1 or any(len(row) != len(top) for _, row in lines):
-        return lines, None, None
-    named = all(map(_is_word, top[1:] or top))
-    same = len(side) > 2 and len(set(side[1:])) == len(side) - 1 and sorted(top[1:]) == sorted(side[1:])
+        return table
+    side = [_label(row[0]) for _, row in lines]
+    named = all(map(is_word, top[1:] or top))
+    distinct = len(side) > 2 and len(set(side[1:])) == len(side) - 1
+    same = distinct and sorted(top[1:]) == sorted(side[1:])
+    overlap = distinct and bool(set(top[1:]) & set(side[1:]))
     if top[0] == "":
         indexed = named or (_counts(top[1:]) and _counts(side[1:]) and len(side) > 2)
         if same and not indexed and size is None:
             raise ValueError(
-                f"{file}: the first row and column may be labels or entries. Label them from 0, or write inf or 0 into "
-                "the first cell."
+                f"{table.name}: the first row and column may be labels or entries. Label them from 0, or write inf or "
+                "0 into the first cell."
             )
         if indexed or (same and size == len(top) - 1):
-            return [(r, row[1:]) for r, row in lines[1:]], side[1:], top[1:]
-    if _is_word(top[0]) and same:  # the index has a name
-        return [(r, row[1:]) for r, row in lines[1:]], side[1:], top[1:]
-    if named and _is_word(top[0]):
-        return lines[1:], None, top
+            return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:])
+    if is_word(top[0]) and overlap:  # the index has a name
+        return table._replace(lines=_without_index(lines[1:]), row_labels=side[1:], header=top[1:], named_axes=True)
+    if named and is_word(top[0]):
+        return table._replace(lines=lines[1:], header=top)
     if len(top) == len(lines) - 1 and (len(top) > 3 or len(top) == size) and _counts(top) and size != len(lines):
-        return lines[1:], None, top
-    if len(side) == len(top) - 1 and (all(map(_is_word, side)) or (len(side) > 2 and _counts(side))):
-        return [(r, row[1:]) for r, row in lines], side, side
-    return lines, None, None
+        return table._replace(lines=lines[1:], header=top)
+    if len(side) == len(top) - 1 and (all(map(is_word, side)) or (len(side) > 2 and _counts(side))):
+        return table._replace(lines=_without_index(lines), row_labels=side, header=side)
+    return table
 
 
-def _in_order(name: str, lines: list[Line], index: list[str] | None, header: list[str] | None) -> Matrix:
-    """The numbers, with rows and columns in one order if they have the same labels."""
-    rows = _numbers(name, lines)
-    index = index or header
-    if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
-        return Matrix(rows, header)
-    order = index
-    if all(label.isdecimal() for label in index):
-        order = sorted(index, key=int)
-        if order != index and not _counts(index):
-            raise ValueError(f"{name} has the labels {', '.join(index[:4])}, ... Sort them, or number them from 0.")
-    row_of = dict(zip(index, rows, strict=True))
-    columns = [header.index(label) for label in order]
-    return Matrix([[row_of[label][c] for c in columns] for label in order], order)
+def square_matrix(table: Cells) -> Matrix:
+    """Return the numbers of a table whose rows and columns are nodes; a crosstab gets those that either side lacks."""
+    if not table.is_crosstab:
+        return _aligned(table)
+    index = table.row_labels or []
+    header = table.header or []
+    order = _sorted([*dict.fromkeys([*index, *header])])
+    if index[-1] == header[-1] == "All":  # the totals of crosstab(margins=True)
+        order = _sorted([label for label in order if label != "All"])
+    rows = {label: dict(zip(header, row, strict=True)) for label, row in zip(index, _numbers(table), strict=True)}
+    return Matrix([[rows.get(i, {}).get(j) for j in order] for i in order], order)
 
 
-def _label(cell: Any) -> str:
-    return "" if cell is None else str(cell).strip().removesuffix(".0")
-
-
-def _is_word(label: str) -> bool:
+def is_word(label: str) -> bool:
+    """Return whether a cell's text is neither empty, nor a number, nor true or false."""
     try:
         float(label)
     except ValueError:
@@ -158,13 +200,76 @@ def _is_word(label: str) -> bool:
     return False
 
 
+def _cells_in(row: Any) -> list[Any]:
+    return list(row) if isinstance(row, Iterable) and not isinstance(row, str) else [row]
+
+
+def _of_frame(frame: Any, name: str) -> Cells:
+    if frame.shape[1] and frame.columns[0] in ("", "Unnamed: 0"):  # an index that was read as a column
+        frame = frame.set_index(frame.columns[0])
+    cells = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
+    return Cells(
+        name,
+        list(enumerate(cells, start=1)),
+        row_labels=[*map(_label, frame.index)],
+        header=[*map(_label, frame.columns)],
+        named_axes=frame.index.name is not None and frame.columns.name is not None,
+    )
+
+
+def _without_margins(lines: list[Line], size: int | None) -> list[Line]:
+    """Drop the empty rows and columns at the end, which spreadsheets write, unless a square matrix needs them."""
+    if not lines or any(map(_label, lines[-1][1][-1:])):
+        return lines
+    filled = [[c for c, cell in enumerate(row, start=1) if _label(cell)] for _, row in lines]
+    height = max((r for r, columns in enumerate(filled, start=1) if columns), default=0)
+    width = max((columns[-1] for columns in filled if columns), default=0)
+    full_width = len(lines[0][1])
+    top = [_label(cell) for cell in lines[0][1][:width]]
+    header_rows = int(all(map(is_word, top)))
+    full_height = len(lines) - header_rows
+    if len(lines) == 1 or (full_height == full_width and size in (None, full_width)):
+        return lines
+    side = max(height - header_rows, width, size or 0)
+    if side <= min(full_height, full_width):
+        height = side + header_rows
+        width = side
+    return [(r, row[:width]) for r, row in lines[:height]]
+
+
+def _without_index(lines: list[Line]) -> list[Line]:
+    return [(r, row[1:]) for r, row in lines]
+
+
+def _aligned(table: Cells) -> Matrix:
+    """The numbers, with rows and columns in one order if they have the same labels."""
+    rows = _numbers(table)
+    header = table.header
+    index = table.row_labels or header
+    if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
+        return Matrix(rows, header)
+    order = _sorted(index)
+    row_of = dict(zip(index, rows, strict=True))
+    column_of = {label: c for c, label in enumerate(header)}
+    return Matrix([[row_of[i][column_of[j]] for j in order] for i in order], order)
+
+
+def _sorted(labels: list[str]) -> list[str]:
+    """Sort labels that are whole numbers; leave names in their order."""
+    return sorted(labels, key=int) if all(map(str.isdecimal, labels)) else labels
+
+
+def _label(cell: Any) -> str:
+    return "" if cell is None else str(cell).strip().removesuffix(".0")
+
+
 def _counts(labels: list[str]) -> bool:
     """Whether the labels are 0..n-1, in any order."""
     return sorted(labels) == sorted(map(str, range(len(labels))))
 
 
-def _numbers(name: str, lines: list[Line]) -> list[list[float | None]]:
-    return [[_entry(cell, name, r, c) for c, cell in enumerate(row, start=1)] for r, row in lines]
+def _numbers(table: Cells) -> list[list[float | None]]:
+    return [[_entry(cell, table.name, r, c) for c, cell in enumerate(row, start=1)] for r, row in table.lines]
 
 
 def _entry(cell: Any, name: str, row: int, column: int) -> float | None:
@@ -174,9 +279,4 @@ def _entry(cell: Any, name: str, row: int, column: int) -> float | None:
         cell = cell.get("weight", 1.0)
     if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
-    try:
-        return _number(cell, f"{name}: row {row}, column {column}")
-    except ValueError as error:
-        fault, rule, _ = str(error).partition("is not a number; ")
-        remedy = "only a whole first row or column can be labels, and the nodes of edges are numbered from 0"
-        raise ValueError(fault + (rule and rule + remedy)) from error
+    return number_in(cell, f"{name}: row {row}, column {column}", "only a whole first row or column can be labels")

@@ -30,10 +30,12 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
     if not rows:
         raise ValueError(f"{file} holds no numbers")
-    return [[_number(cell, f"{file}: row {r}, column {c}") for c, cell in enumerate(row, 1)] for r, row in rows]
+    rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
+    return [[number_in(cell, f"{file}: row {r}, column {c}", rule) for c, cell in enumerate(row, 1)] for r, row in rows]
 
 
-def _number(cell: Any, where: str) -> float | None:
+def number_in(cell: Any, where: str, rule: str) -> float | None:
+    """Return the number in a cell, None if it is empty. An error begins with ``where``, and ends with the ``rule``."""
     cell = cell.strip() if isinstance(cell, str) else cell
     if cell is None or cell == "":
         return None
@@ -42,7 +44,6 @@ def _number(cell: Any, where: str) -> float | None:
     except (TypeError, ValueError):
         numbers = numbers_in([cell]) if isinstance(cell, str) else None
     if not numbers:
-        rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
         raise ValueError(f"{where}: {str(cell)!r} is not a number; {rule}")
     number = numbers[cell]
     if number.unclear:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
 
 BOUND = "bound (asymptotic), c ln T"
+_NAME_WIDTH = 9  # letters in a line below a group of bars
 MOST_ARMS = 10  # more than these are pooled
 _BAR, _WIDTH, _HEIGHT = 0.05, 16.0, 2.9  # least width of a bar, widest figure, height of a panel, in inches
 
@@ -92,9 +94,21 @@ def _groups(facts: CellInfo, at: int | None) -> list[_Group]:
     if arms.size > MOST_ARMS:
         major = arms[np.argsort(-asked[arms], kind="stable")][: MOST_ARMS - 1]
         alone = np.sort(major[asked[major] > 0])
-    groups = [_Group(f"arm {arm}", np.array([arm]), float(asked[arm])) for arm in alone]
+    groups = [_Group(_arm_name(facts, arm), np.array([arm]), float(asked[arm])) for arm in alone.tolist()]
     rest = np.setdiff1d(arms, alone)
-    return [*groups, _Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum()))] if rest.size else groups
+    if rest.size:
+        groups.append(_Group(f"{rest.size} others,\ntogether", rest, float(asked[rest].sum())))
+    return groups
+
+
+def _arm_name(facts: CellInfo, arm: int) -> str:
+    """The name of an arm's node in the user's graph, or else the arm's number."""
+    names = facts.environment_parameters.get("arm_names")
+    if not names:
+        return f"arm {arm}"
+    if names[arm].isdecimal():
+        return f"node {names[arm]}"
+    return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 
 
 def _reason(facts: CellInfo) -> str:

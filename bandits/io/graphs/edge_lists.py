@@ -1,0 +1,211 @@
+"""Edge lists: tables with a row for each edge, as spreadsheets, Gephi, SNAP, KONECT and networkx write them."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..tables.cells import numbers_in, value_of
+from ..tables.matrices import Cells, Line, is_word
+from .graph import Graph, Nodes, are_whole, label_of, numbered, of_labelled_edges, weight_of
+
+Edge = tuple[str, str, float]
+
+_ENDS = (
+    ("source", "target"),
+    ("from", "to"),
+    ("src", "dst"),
+    ("fromnodeid", "tonodeid"),
+    ("node1", "node2"),
+    ("id1", "id2"),
+)
+_NO_WEIGHTS = ("", "id", "label", "key")  # columns of numbers that pandas, Gephi and networkx add
+_KONECT = re.compile(r"%\s*(sym|asym|bip)\b")
+_DIRECTION = re.compile(r"(?<!not )\b(un)?directed\b", re.IGNORECASE)
+
+
+def end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
+    """Return the columns of source and target, if the header has one of the usual pairs of names."""
+    keys = [_key(name) for name in header]
+    for source, target in _ENDS:
+        if source in keys and target in keys:
+            return keys.index(source), keys.index(target)
+    return None
+
+
+def of_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+    """Read an edge list: its columns source and target, or else its first two.
+
+    Args:
+        table: The rows, with their header and the comments above them.
+        nodes: The expected nodes.
+        weighted: Whether weights count. If not, nothing is asked of further columns.
+    """
+    source, target = end_columns(table.header or ()) or (0, 1)
+    lines, listed = _without_counts(table, nodes)
+    sources = _labels(table.name, lines, source)
+    targets = _labels(table.name, lines, target)
+    nodes.check_size(len({*sources, *targets}))  # before the slower work on a huge list
+    column = _weight_column(table, (source, target), nodes) if weighted else None
+    weights = _weights(lines, column, in_file=table.in_file)
+    edges, directed = _with_directions(table, list(zip(sources, targets, weights, strict=True)))
+    return of_labelled_edges(edges, nodes, directed=directed, form="edges", listed=listed)
+
+
+def of_networkx_lines(lines: Sequence[str], comments: Sequence[str], name: str) -> Cells:
+    """Parse the lines of ``networkx.write_edgelist``, such as ``0 1 {'weight': 2}``."""
+    import networkx as nx
+
+    graph = nx.parse_edgelist(lines, create_using=nx.MultiDiGraph)
+    rows = [(r, list(edge)) for r, edge in enumerate(graph.edges(data="weight", default=1.0), start=1)]
+    return Cells(name, rows, header=["source", "target", "weight"], comments=comments)
+
+
+def is_konect(comments: Sequence[str]) -> bool:
+    """Return whether the comments begin as in a file of KONECT: ``% sym unweighted``."""
+    return bool(comments and _KONECT.match(comments[0]))
+
+
+def of_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+    """Read a file of KONECT: nodes from 1, then a weight and a time. A second comment may count edges and nodes."""
+    kind = table.comments[0].lstrip("% \t").split()[0]
+    lines = table.lines
+    if kind == "bip":  # each side numbers its own nodes
+        lines = [(r, [f"left {row[0]}", f"right {row[1]}", *row[2:]]) for r, row in lines]
+    graph = of_edge_table(table._replace(lines=lines, comments=()), nodes, weighted=weighted)
+    graph = replace(graph, directed=kind == "asym")
+    if kind == "bip":
+        by_side = sorted(graph.labels, key=lambda label: (label[0], len(label), label))
+        return replace(graph.on_nodes(by_side), lists_nodes=True)
+    counts = table.comments[1].lstrip("%").split() if len(table.comments) > 1 else []
+    if len(counts) == 3 and are_whole(counts):
+        nodes.check_size(int(counts[1]))
+        labels = numbered(int(counts[1]), first=1)
+        if set(graph.labels) <= set(labels):
+            return replace(graph.on_nodes(labels), lists_nodes=True)
+    return graph
+
+
+def _key(name: Any) -> str:
+    return re.sub(r"[\s_]", "", label_of(name)).lower()
+
+
+def _labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
+    """The nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets give them."""
+    cells = [label_of(row[column]) if column < len(row) else "" for _, row in lines]
+    plain = {}
+    for cell in dict.fromkeys(cells):
+        if not cell:
+            raise ValueError(
+                f"{name}: row {lines[cells.index(cell)][0]}, column {column + 1} is empty, expected a node"
+            )
+        if cell.isdecimal():
+            plain[cell] = str(int(cell))
+        elif "." in cell and weight_of(cell).is_integer():
+            plain[cell] = label_of(float(cell))
+        else:
+            plain[cell] = cell
+    return [plain[cell] for cell in cells]
+
+
+def _weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> int | None:
+    """The column of weights. Columns of words are left out; one of numbers under another name raises a question."""
+    if table.header is None:
+        return 2
+    keys = [_key(name) for name in table.header]
+    if "weight" in keys:
+        return keys.index("weight")
+    if keys == ["0", "1", "2"]:  # a frame without names
+        return 2
+    for c, key in enumerate(keys):
+        cells = (label_of(row[c]) for _, row in table.lines if c < len(row))
+        if c not in ends and key not in _NO_WEIGHTS and any(cell and not is_word(cell) for cell in cells):
+            raise ValueError(
+                f"the edge list of the {nodes.graph} has the columns {', '.join(table.header)}. Name the weights "
+                "'weight', or keep only the two columns of nodes."
+            )
+    return None
+
+
+def _weights(lines: Sequence[Line], column: int | None, *, in_file: bool) -> list[float]:
+    """The weight of each edge: NaN for an empty cell, unless all are empty. In lists, a pair has the weight 1."""
+    if column is None:
+        return [1.0] * len(lines)
+    absent = None if in_file else 1.0
+    cells = [row[column] if column < len(row) else absent for _, row in lines]
+    if all(cell is None or cell == "" for cell in cells):
+        return [1.0] * len(lines)
+    return [_weight(cell) for cell in cells]
+
+
+def _weight(cell: Any) -> float:
+    if isinstance(cell, Mapping):  # the attributes of an edge of networkx
+        return weight_of(cell.get("weight", 1.0))
+    if isinstance(cell, str) and "," in cell:  # a decimal comma
+        number = (numbers_in([cell]) or {}).get(cell)
+        if number is not None and not number.unclear:
+            return value_of(number, ".")
+    if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
+        return float(cell.strip().lower() == "true")
+    return weight_of(cell)
+
+
+def _with_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bool | None]:
+    """The edges, and whether Gephi's column Type or a comment says that they are directed."""
+    keys = [_key(name) for name in table.header or ()]
+    if "type" in keys:
+        column = keys.index("type")
+        kinds = [_key(row[column]) if column < len(row) else "" for _, row in table.lines]
+        if "directed" in kinds:
+            mutual = [edge for edge, kind in zip(edges, kinds, strict=True) if kind in ("undirected", "mutual")]
+            return edges + [(j, i, weight) for i, j, weight in mutual if i != j], True
+        if "undirected" in kinds:
+            return edges, False
+    said = _DIRECTION.search("\n".join(table.comments))
+    if said is None:
+        return edges, None
+    if said[1]:
+        return edges, False
+    if set(edges) == {(j, i, weight) for i, j, weight in edges}:  # SNAP calls such lists directed, too
+        return edges, None
+    return edges, True
+
+
+def counted_nodes(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
+    """Return all nodes if a file's first row counts those of the edges below it: ``n``, ``n m`` or ``n n m``."""
+    if not table.in_file or table.header is not None or len(table.lines) < 2:
+        return None
+    counts = [label_of(cell) for cell in table.lines[0][1]]
+    if len(counts) > 3 or not all(map(str.isdecimal, counts)):
+        return None
+    n = int(counts[0])
+    n_edges = len(table.lines) - 1
+    if counts[1:] not in ([], [str(n_edges)], [str(n), str(n_edges)]) or nodes.n not in (None, n):
+        return None
+    ends = {label_of(cell) for _, row in table.lines[1:] for cell in row[:2]}
+    if not all(map(str.isdecimal, ends)) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
+        return None
+    last = max(map(int, ends))
+    first = int(last == n)
+    if last > n or (first and "0" in ends):
+        return None
+    nodes.check_size(n)
+    return numbered(n, first)
+
+
+def _without_counts(table: Cells, nodes: Nodes) -> tuple[list[Line], tuple[str, ...] | None]:
+    """The rows of edges, and all nodes if a first row counts them."""
+    listed = counted_nodes(table, nodes)
+    if listed is None:
+        return table.lines, None
+    (_, counts), *edges = table.lines
+    if len(counts) == len(edges[0][1]) == 2 and len(edges) <= len(listed):  # both numbers could be nodes
+        warnings.warn(
+            f"{table.name}: took the first row for the numbers of nodes ({len(listed)}) and edges ({len(edges)}). If "
+            "it is an edge, add the header source, target; if not, begin it with #.",
+            stacklevel=2,
+        )
+    return edges, listed

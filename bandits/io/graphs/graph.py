@@ -1,0 +1,174 @@
+"""A graph as a list of edges between numbered nodes, with the names of the nodes and the limits on its size."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from itertools import chain
+from typing import Any, Literal
+
+import numpy as np
+
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
+from ...text.wording import count
+
+MAX_EDGES = 1_000_000  # of a file
+
+_WHOLE = re.compile(r"-?\d{1,18}")
+
+
+@dataclass(frozen=True)
+class Nodes:
+    """The nodes that an environment expects, and its words for messages.
+
+    Attributes:
+        graph: The parameter that holds the graph, such as "network".
+        word: What a node is, such as "learner". The parameters ``n_{word}s`` and ``{word}_names`` count and name them.
+        limit: The largest number of nodes that the environment can play.
+        n: Their number, if other parameters give it.
+    """
+
+    graph: str
+    word: str
+    limit: int
+    n: int | None = None
+
+    def check_size(self, n_nodes: int) -> None:
+        """Refuse a graph with more nodes than the limit."""
+        if n_nodes > self.limit:
+            raise ValueError(
+                f"the {self.graph} has {n_nodes:,} nodes, but the limit is {self.limit:,} {self.word}s: use a "
+                "subgraph, such as networkx.k_core or networkx.ego_graph gives"
+            )
+
+
+@dataclass(frozen=True)
+class Graph:
+    """A graph on the nodes 0..n-1. Its memory grows with the number of edges only.
+
+    Attributes:
+        n: Number of nodes.
+        ends: Source and target of each edge, int64 (E, 2). An undirected edge need be listed only once.
+        weights: Weight of each edge, (E,): 1 in an unweighted graph, NaN where it is empty or no number.
+        directed: None for an edge list that does not say.
+        form: "edges" for an edge list, which may repeat an edge in either direction; "matrix" for an adjacency matrix,
+            which also says which nodes have no self-loop; else "graph".
+        names: Name of each node; None if the source numbers them 0..n-1, too.
+        lists_nodes: Whether the source has all nodes, in an order. Most edge lists lack the isolated ones.
+    """
+
+    n: int
+    ends: IntArray
+    weights: FloatArray
+    directed: bool | None
+    form: Literal["edges", "matrix", "graph"]
+    names: tuple[str, ...] | None = None
+    lists_nodes: bool = True
+
+    @property
+    def labels(self) -> tuple[str, ...]:
+        """The names of the nodes, or else their numbers as texts."""
+        return self.names or numbered(self.n)
+
+    def edges(self) -> list[tuple[int, int, float]]:
+        """Return source, target and weight of each edge."""
+        return list(zip(*self.ends.T.tolist(), self.weights.tolist(), strict=True))
+
+    def edge_name(self, i: int, j: int) -> str:
+        """Return an edge as messages show it, with the user's names."""
+        return f"({self.labels[i]}, {self.labels[j]})"
+
+    def on_nodes(self, labels: Sequence[str]) -> Graph:
+        """Return the graph renumbered in the order of these labels, which include its own."""
+        position = {label: k for k, label in enumerate(labels)}
+        moved = np.array([position[label] for label in self.labels], dtype=np.int64)
+        return replace(self, n=len(labels), ends=moved[self.ends], names=names_of(labels))
+
+
+def of_labelled_edges(
+    edges: Sequence[tuple[str, str, float]],
+    nodes: Nodes,
+    *,
+    directed: bool | None,
+    form: Literal["edges", "matrix", "graph"],
+    listed: Iterable[str] | None = None,
+) -> Graph:
+    """Number the nodes of a graph: whole numbers in increasing order, names as they first appear.
+
+    Args:
+        edges: Label of the source, label of the target, and weight.
+        nodes: The expected nodes, for their limit.
+        directed: See `Graph`.
+        form: See `Graph`.
+        listed: Labels of all nodes, if the source lists them.
+    """
+    ends = [label for edge in edges for label in edge[:2]]
+    found = dict.fromkeys(chain(listed or (), ends))
+    nodes.check_size(len(found))
+    labels = in_order(found)
+    position = {label: k for k, label in enumerate(labels)}
+    numbers = np.array([position[label] for label in ends], dtype=np.int64).reshape(-1, 2)
+    weights = np.array([edge[2] for edge in edges], dtype=np.float64)
+    return Graph(len(labels), numbers, weights, directed, form, names_of(labels), lists_nodes=listed is not None)
+
+
+def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
+    """Read a dense or sparse adjacency matrix, in which 0 is no edge. It is directed unless it is symmetric."""
+    from scipy import sparse
+
+    if len(matrix.shape) != 2 or matrix.shape[0] != matrix.shape[1]:
+        raise ValueError(f"{nodes.graph} has the shape {matrix.shape}, expected a square adjacency matrix")
+    nodes.check_size(matrix.shape[0])
+    rows = sparse.csr_array(matrix, dtype=np.float64, copy=True)
+    rows.sum_duplicates()
+    rows.eliminate_zeros()
+    directed = bool((rows != rows.T).nnz)
+    entries = rows.tocoo() if directed else sparse.triu(rows, format="coo")
+    ends = np.column_stack([entries.row, entries.col]).astype(np.int64)
+    return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", names_of(labels or ()))
+
+
+def label_of(node: Any) -> str:
+    """Return the text that identifies a node: 7, 7.0 and "7" are the same one."""
+    if isinstance(node, float | np.floating) and float(node).is_integer():
+        return str(int(node))
+    return "" if node is None else str(node).strip()
+
+
+def weight_of(value: Any) -> float:
+    """Return an edge's weight as a number, or NaN."""
+    try:
+        return float(value)
+    except (TypeError, ValueError):
+        return math.nan
+
+
+def are_whole(labels: Iterable[str]) -> bool:
+    """Return whether all labels are whole numbers."""
+    return all(map(_WHOLE.fullmatch, labels))
+
+
+def in_order(labels: Iterable[str]) -> tuple[str, ...]:
+    """Sort labels that are whole numbers; leave names in their order."""
+    given = tuple(labels)
+    return tuple(sorted(given, key=int)) if are_whole(given) else given
+
+
+def numbered(n: int, first: int = 0) -> tuple[str, ...]:
+    """Return the labels of n nodes that are numbered from ``first``."""
+    return tuple(map(str, range(first, first + n)))
+
+
+def names_of(labels: Sequence[str]) -> tuple[str, ...] | None:
+    """Return the labels as names, or None if they only count from 0."""
+    return None if tuple(labels) == numbered(len(labels)) else tuple(labels)
+
+
+def describe(links: BoolArray) -> str:
+    """Say which graph an adjacency matrix (n, n) is, without its self-loops: "34 nodes, 78 edges, undirected"."""
+    arcs = int(np.count_nonzero(links) - np.count_nonzero(links.diagonal()))
+    if np.array_equal(links, links.T):
+        return f"{count(len(links), 'node')}, {count(arcs // 2, 'edge')}, undirected"
+    return f"{count(len(links), 'node')}, {count(arcs, 'edge')}, directed"

@@ -1,0 +1,135 @@
+"""Match the nodes of a graph with an environment's arms or learners, and with values that are given by name."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from .graph import Graph, Nodes, are_whole, in_order, label_of, names_of, numbered
+
+
+def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
+    """Check the parameter that names the nodes in their order, and return it as texts."""
+    if names is None:
+        return None
+    parameter = f"{nodes.word}_names"
+    if isinstance(names, str) or not isinstance(names, Iterable):
+        raise ValueError(f"{parameter} must be a list with a name for each {nodes.word}, got {names!r}")
+    labels = _distinct(names, parameter)
+    if nodes.n not in (None, len(labels)):
+        raise ValueError(f"{parameter} has {len(labels)} names, but there are {nodes.n} {nodes.word}s")
+    return labels
+
+
+def by_name(values: Any, parameter: str) -> dict[str, Any] | None:
+    """Return a dict or a pandas Series by the labels of nodes; None for values that go by position."""
+    if isinstance(values, Mapping):
+        return dict(zip(_distinct(values, parameter), values.values(), strict=True))
+    if not hasattr(values, "iloc") or values.ndim != 1 or not values.index.is_unique:
+        return None
+    labels = _distinct(values.index, parameter)
+    return dict(zip(labels, values.tolist(), strict=True)) if names_of(labels) else None
+
+
+def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
+    """Return the names that values by name give to nodes that have none; None if they are the numbers from 0."""
+    return tuple(values) if names_of(in_order(values)) else None
+
+
+def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter: str) -> list[Any]:
+    """Return the value of each node, in the order of the labels."""
+    _check_names(labels, values, parameter, further=False)
+    return [values[label] for label in labels]
+
+
+def matched(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: str, values: Any) -> Graph:
+    """Return the graph on the nodes that the other parameters ask for.
+
+    Args:
+        graph: The graph as it was read.
+        nodes: The expected nodes.
+        names: Their names in order, if the user gave these.
+        parameter: The parameter with a value for each node, such as "means".
+        values: Its value: None, a list, or a dict or Series by name, whose keys then stand for ``names``.
+
+    Raises:
+        ValueError: The graph has other nodes, or it is in doubt which value belongs to which node.
+    """
+    if names is not None:
+        return _with_names(graph, names, f"{nodes.word}_names")
+    keyed = by_name(values, parameter)
+    if keyed is not None:
+        keys = tuple(keyed)
+        if set(graph.labels) <= set(keys) or (isinstance(values, Mapping) and are_whole(keys)):
+            _check_names(graph.labels, keys, parameter, further=not graph.lists_nodes)
+            return graph.on_nodes(in_order(keys))
+        return _with_names(graph, keys, parameter)
+    if not graph.lists_nodes and are_whole(graph.labels):
+        return _with_isolated_nodes(graph, nodes)
+    if not graph.lists_nodes and values is not None:
+        raise ValueError(
+            f"{parameter} is a list, but edges between names ({_some(graph.labels)}) give the {nodes.word}s no order. "
+            f"Pass {parameter} by name, as a dict or Series, or the order as {nodes.word}_names."
+        )
+    if nodes.n not in (None, graph.n):
+        raise ValueError(f"the {nodes.graph} has {graph.n} nodes, but there are {nodes.n} {nodes.word}s")
+    return graph
+
+
+def _with_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
+    """Order the nodes by these names, or give the names to nodes that are only numbered from 0."""
+    positions = numbered(len(names))
+    if not set(graph.labels) <= set(names) and set(graph.labels) <= set(positions):
+        if graph.lists_nodes and graph.n != len(names):
+            raise ValueError(f"{parameter} has {len(names)} entries, expected {graph.n}: one for each node")
+        return replace(graph.on_nodes(positions), names=tuple(names))
+    _check_names(graph.labels, names, parameter, further=not graph.lists_nodes)
+    return graph.on_nodes(names)
+
+
+def _with_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
+    """Complete an edge list of numbers to the expected number of nodes, counted from 0 if possible, or else from 1."""
+    if nodes.n is None:
+        if not graph.n:
+            raise ValueError(f"the {nodes.graph} has no edges. Pass n_{nodes.word}s, or add edges.")
+        return graph
+    labels = set(graph.labels)
+    for first in (0, 1):
+        if labels <= set(numbered(nodes.n, first)):
+            return graph.on_nodes(numbered(nodes.n, first))
+    one_too_far = graph.labels[0] == "0" and graph.labels[-1] == str(nodes.n)
+    if graph.n == nodes.n and not one_too_far:  # identifiers, in increasing order
+        return graph
+    outside = next(label for label in graph.labels if not 0 <= int(label) < nodes.n)
+    raise ValueError(
+        f"{nodes.graph} contains {nodes.word} {outside}, expected 0..{nodes.n - 1}: its edges join {graph.n} nodes, "
+        f"and there are {nodes.n} {nodes.word}s"
+    )
+
+
+def _check_names(labels: Sequence[str], given: Iterable[str], parameter: str, *, further: bool) -> None:
+    """Refuse names that lack a node, or that are no nodes unless ``further`` ones are allowed."""
+    known = dict.fromkeys(given)
+    own = set(labels)
+    missing = [label for label in labels if label not in known]
+    unknown = [name for name in known if name not in own]
+    if missing:
+        instead = f", and has {_some(unknown)} instead" if unknown else ""
+        raise ValueError(f"{parameter} lacks {_some(missing)}{instead}: it needs an entry for each node")
+    if unknown and not further:
+        raise ValueError(f"{parameter} has {_some(unknown)}, but the nodes are {_some(labels)}: remove what is no node")
+
+
+def _distinct(names: Iterable[Any], parameter: str) -> tuple[str, ...]:
+    labels = tuple(map(label_of, names))
+    for label, times in Counter(labels).items():
+        if times > 1:
+            raise ValueError(f"{parameter} names '{label}' {times} times: name each node once")
+    return labels
+
+
+def _some(labels: Sequence[str]) -> str:
+    shown = ", ".join(f"'{label}'" for label in labels[:3])
+    return shown if len(labels) <= 3 else f"{shown} and {len(labels) - 3:,} more"

@@ -1,0 +1,203 @@
+"""Read a graph in any form: a file, a networkx graph, an adjacency matrix or an edge list.
+
+Small tables can be both a matrix and an edge list. Where these two readings differ, neither is taken.
+"""
+
+from __future__ import annotations
+
+import math
+import os
+import re
+from collections.abc import Collection, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from ...errors import in_one_line
+from ..tables.files import is_file
+from ..tables.matrices import Cells, Line, cells_of, file_cells, is_text, is_word, square_matrix, with_labels
+from ..tables.text_encodings import in_utf8
+from .archives import check_edges, graph_content
+from .edge_lists import counted_nodes, end_columns, is_konect, of_edge_table, of_konect, of_networkx_lines
+from .formats import is_graph_object, of_networkx, parse_graph
+from .graph import Graph, Nodes, label_of, of_matrix
+
+Rows = Sequence[Sequence[float | None]]
+
+_COMMENT = re.compile(rb"^[ \t]*(?:#|%)[^\r\n]*", re.MULTILINE)
+_NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")  # 0 1 {'weight': 2}
+
+
+def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
+    """Return whether a parameter holds a graph or names its file, and is no word for a built-in graph."""
+    if isinstance(value, str):
+        return value not in built_in and (is_file(value) or os.path.isfile(value))  # noqa: PTH113 - Path may raise
+    return not isinstance(value, int | float | None)
+
+
+def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
+    """Read a graph with its own nodes; `names.matched` then fits it to an environment's.
+
+    Args:
+        source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
+        nodes: The expected nodes. Their number tells a small matrix from an edge list.
+        weighted: Whether weights count. If not, they may be anything, and all become 1.
+
+    Raises:
+        ValueError: It is no graph, is too large, has a wrong weight, or can be read in two ways.
+    """
+    graph = source if isinstance(source, Graph | Cells) else load(source, nodes)
+    if isinstance(graph, Cells):
+        graph = _of_table(graph, nodes, weighted)
+    if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
+        return replace(graph, weights=np.ones(len(graph.ends)))
+    for e in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
+        weight = graph.weights[e]
+        found = "a weight that is empty or no number" if math.isnan(weight) else f"the weight {weight:g}"
+        raise ValueError(
+            f"the edge {graph.edge_name(*graph.ends[e])} of the {nodes.graph} has {found}, expected a finite number of "
+            "at least 0"
+        )
+    return graph
+
+
+def load(source: Any, nodes: Nodes) -> Graph | Cells:
+    """Return the graph of a source that can be nothing else, or else its table."""
+    if is_graph_object(source):
+        return of_networkx(source, nodes)
+    if hasattr(source, "tocsr"):
+        return of_matrix(source, nodes)
+    if not isinstance(source, str | os.PathLike):
+        if (shape := getattr(source, "shape", ())) and shape[1:] == shape[:1]:
+            nodes.check_size(shape[0])
+        return cells_of(source, nodes.graph)
+    path = os.fspath(source)
+    try:
+        content = graph_content(path)
+        found = parse_graph(content, nodes) or _table_in(content, path)
+    except OSError as error:
+        raise ValueError(f"cannot read {path}: {error.strerror or error}") from error
+    except Exception as error:  # parsers raise errors of many kinds
+        raise ValueError(f"cannot read {path}: {in_one_line(error).removeprefix('ValueError: ')}") from error
+    if isinstance(found, Graph) or not found.in_file or is_konect(found.comments):
+        return found
+    return _with_header(found, nodes)
+
+
+def is_edge_list(table: Cells, nodes: Nodes) -> bool:
+    """Return whether a table can only be an edge list: by its comments, its header, its nodes or its shape."""
+    headers = [table.header or (), *(comment.lstrip("#%").split()[:2] for comment in table.comments)]  # SNAP's is one
+    if is_konect(table.comments) or any(map(end_columns, headers)) or _joins_names(table.lines):
+        return True
+    if table.is_square or table.is_crosstab:
+        return False
+    return _lists_pairs(table) or counted_nodes(table, nodes) is not None
+
+
+def _table_in(content: bytes, path: str) -> Cells:
+    """The rows of a file, and apart from them its comments."""
+    if not is_text(content):
+        return file_cells(content, path)
+    check_edges(content.count(b"\n"))
+    content = in_utf8(content)[0]
+    comments = [line.decode().strip() for line in _COMMENT.findall(content)]
+    content = _COMMENT.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
+    if _NETWORKX_EDGE.match(content):
+        return of_networkx_lines(content.decode().splitlines(), comments, path)
+    if is_konect(comments):  # its files mix tabs and spaces
+        content = content.replace(b"\t", b" ")
+    return file_cells(content, path)._replace(comments=comments)
+
+
+def _with_header(table: Cells, nodes: Nodes) -> Cells:
+    """Take the header and the index, if any, from the rows of a file."""
+    filled = [(r, row) for r, row in table.lines if any(map(label_of, row))]
+    if not filled:
+        return with_labels(table, nodes.n)
+    (_, top), *below = filled
+    header = [label_of(cell) for cell in top]
+    if end_columns(header) is not None:
+        return table._replace(lines=below, header=header)
+    if not _joins_names(below or filled):
+        return with_labels(table, nodes.n)
+    ends = {label_of(cell) for _, row in below for cell in row[:2]}
+    if not below or ends & set(header[:2]) or not all(map(is_word, filter(None, header))):
+        return table._replace(lines=filled)
+    if any(
+        label_of(cell) and not is_word(label_of(cell)) for _, row in below for cell in row[2:3]
+    ):  # a word above numbers
+        return table._replace(lines=below, header=header)
+    raise ValueError(
+        f"{table.name}: the first row ({', '.join(header)}) may be a header or an edge. Name the columns source and "
+        "target."
+    )
+
+
+def _joins_names(lines: Sequence[Line]) -> bool:
+    """Whether both of the first two columns have names of nodes. A matrix has words in its first column at most."""
+    pairs = [row[:2] for _, row in lines[:1000] if len(row) > 1]
+    return all(any(is_word(label_of(pair[c])) for pair in pairs) for c in (0, 1))
+
+
+def _of_table(table: Cells, nodes: Nodes, weighted: bool) -> Graph:
+    """Read a table as an adjacency matrix, in which 0 or an empty cell is no edge, or as an edge list."""
+    if is_konect(table.comments):
+        return of_konect(table, nodes, weighted=weighted)
+    if is_edge_list(table, nodes):
+        return of_edge_table(table, nodes, weighted=weighted)
+    matrix = square_matrix(table)
+    rows = matrix.rows
+    square = bool(rows) and all(len(row) == len(rows) for row in rows)
+    listed = all(len(row) in (2, 3) and all(map(_is_node, row[:2])) for row in rows)
+    if square and (table.labels_nodes or not listed or _is_matrix(rows, nodes)):
+        return of_matrix(np.array([[entry or 0.0 for entry in row] for row in rows]), nodes, matrix.header)
+    if not listed:
+        raise ValueError(
+            f"{nodes.graph} has {len(rows)} rows such as {_shown(rows[0])}, expected a square adjacency matrix, a row "
+            "[i, j] or [i, j, weight] for each edge, or columns named source and target"
+        )
+    return of_edge_table(table, nodes, weighted=weighted)
+
+
+def _lists_pairs(table: Cells) -> bool:
+    """Whether each row has two whole numbers, and at most one more cell."""
+    if any(len(row) not in (2, 3) for _, row in table.lines):
+        return False
+    return all(label_of(cell).isdecimal() for _, row in table.lines for cell in row[:2])
+
+
+def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
+    """Whether a table of 2 x 2 or 3 x 3 is an adjacency matrix, although each row may be an edge."""
+    if nodes.n not in (None, len(rows)):
+        return len(rows) == 3 and not _is_simple(rows)  # then it is refused for its size
+    binary = all(entry in (None, 0, 1) for row in rows for entry in row)
+    loops = {bool(row[i]) for i, row in enumerate(rows)}
+    if len(rows) == 2 and binary:
+        if [list(row) for row in rows] == [[0, 1], [1, 0]]:  # the same graph in both readings
+            return False
+    elif not _is_simple(rows) or any((end or 0) >= (nodes.n or math.inf) for row in rows for end in row[:2]):
+        return True
+    elif len(loops) == 2:
+        return False
+    raise ValueError(
+        f"{nodes.graph} = [{', '.join(map(_shown, rows))}] may be an adjacency matrix or a list of edges. Pass a "
+        "networkx graph, or a table with the columns source and target."
+    )
+
+
+def _is_simple(rows: Rows) -> bool:
+    """Whether the rows, read as edges, join different nodes, and no two nodes twice."""
+    pairs = {frozenset(row[:2]) for row in rows}
+    return len(pairs) == len(rows) and all(len(pair) == 2 for pair in pairs)
+
+
+def _is_node(entry: float | None) -> bool:
+    return entry is not None and float(entry).is_integer()
+
+
+def _shown(row: Sequence[float | None]) -> str:
+    entries = ["null" if entry is None else f"{entry:g}" for entry in row[:6]]
+    if len(row) > 6:
+        entries.append("...")
+    return f"[{', '.join(entries)}]"

@@ -1,0 +1,38 @@
+"""A number for each node from a file, such as the means of the arms."""
+
+from __future__ import annotations
+
+import os
+
+from ..tables.matrices import read_cells, read_matrix
+from ..tables.number_files import number_in
+from .graph import label_of, names_of
+
+
+def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | dict[str, float]:
+    """Read one row or column of numbers as a list, or two columns, node and number, as a dict.
+
+    Raises:
+        ValueError: The file has another shape, a cell is no number, or a node has two rows.
+    """
+    table = read_cells(file, parameter)
+    rows = [row for _, row in table.lines]
+    if table.row_labels is not None and names_of(table.row_labels) and all(len(row) == 1 for row in rows):
+        rows = [[label, *row] for label, row in zip(table.row_labels, rows, strict=True)]
+    if len(rows) == 1 or all(len(row) == 1 for row in rows):
+        values = [value for row in read_matrix(file, parameter).rows for value in row]
+        if None in values:
+            raise ValueError(f"{file}: number {values.index(None) + 1} is empty, expected one for each node")
+        return [value for value in values if value is not None]
+    by_node: dict[str, float] = {}
+    for (r, _), row in zip(table.lines, rows, strict=True):
+        if r == 1 and not label_of(row[0]):  # the header of a Series without names
+            continue
+        if len(row) != 2:
+            raise ValueError(f"{file}: row {r} has {len(row)} cells, expected a node and its entry of {parameter}")
+        node = label_of(row[0])
+        value = number_in(row[1], f"{file}: row {r}", "a row has a node and its number")
+        if value is None or node in by_node:
+            raise ValueError(f"{file}: row {r} is empty or repeats '{node}', expected one number for each node")
+        by_node[node] = value
+    return by_node

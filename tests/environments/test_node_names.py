@@ -1,0 +1,116 @@
+"""Named nodes: each mean, arm and learner stays with its node."""
+
+from __future__ import annotations
+
+import json
+
+import networkx as nx
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Streams, agent, environment, simulate
+from bandits.errors import BadParameter
+from bandits.simulation.specs import Spec
+
+EDGES = [("hub", "b"), ("hub", "a"), ("a", "z")]
+MEANS = {"a": 0.1, "b": 0.2, "hub": 0.3, "z": 0.4}
+SEEN = {(0.3, 0.2), (0.3, 0.1), (0.1, 0.4)}  # the edges, between the means of their ends
+
+
+def declared(**parameters):
+    return environment("gaussian_side_observations", **parameters)
+
+
+def arcs(spec):
+    """The pairs (mean of the arm played, mean of the arm observed), after a round trip through a run's JSON."""
+    stored = Spec.from_json("environment", json.loads(json.dumps(spec.as_json())))
+    assert stored.parameters == spec.parameters
+    env = stored.build(Streams(0, 2))
+    return {(env.means[i], env.means[j]) for i, j in np.argwhere(np.isfinite(env.sigma)) if i != j}
+
+
+def both_ways(pairs):
+    return pairs | {(j, i) for i, j in pairs}
+
+
+@pytest.mark.parametrize("form", [list, nx.Graph, lambda edges: nx.to_pandas_adjacency(nx.Graph(edges))])
+@pytest.mark.parametrize("values", [dict, pd.Series])
+@pytest.mark.parametrize("labels", [("a", "b", "hub", "z"), (4, 3, 1, 2), (2, 0, 3, 1), ("10", "9", "700", "8")])
+def test_means_by_name_stay_with_their_nodes(form, values, labels):
+    label = dict(zip(MEANS, labels, strict=True))
+    means = values({label[name]: mean for name, mean in MEANS.items()})
+    spec = declared(graph=form([(label[i], label[j]) for i, j in EDGES]), means=means)
+    assert arcs(spec) == both_ways(SEEN)
+    env = spec.build(Streams(0, 2))
+    names = env.problem.arm_names or map(str, range(4))
+    assert dict(zip(names, env.means, strict=True)) == {str(name): mean for name, mean in means.items()}
+
+
+def test_a_list_of_means_follows_the_numbers_of_the_nodes_or_the_order_of_the_graph():
+    means = list(MEANS.values())
+    assert arcs(declared(graph=[(3, 2), (3, 1), (1, 4)], means=means)) == both_ways(SEEN)
+    assert arcs(declared(graph=nx.parse_edgelist(["10 9", "10 8", "8 11"]), means=means)) == both_ways(SEEN)
+    assert arcs(declared(graph=nx.DiGraph(EDGES), means=[0.3, 0.2, 0.1, 0.4])) == SEEN
+    assert arcs(declared(graph=EDGES, means=means, arm_names=list(MEANS), directed=True)) == SEEN
+
+
+def test_means_by_name_from_a_file_or_an_override_and_an_arm_without_edges(tmp_path):
+    pd.Series(MEANS | {"alone": 0.5}).to_csv(tmp_path / "means.csv")
+    spec = declared(graph=EDGES, means=str(tmp_path / "means.csv"))
+    assert spec.parameters["arm_names"] == [*MEANS, "alone"]
+    assert arcs(spec) == arcs(declared(graph=EDGES).with_parameters(means=MEANS)) == both_ways(SEEN)
+
+
+@pytest.mark.parametrize("how", [{}, {"margins": True}])
+def test_a_crosstab_is_read_by_its_labels(how):
+    edges = pd.DataFrame(EDGES, columns=["source", "target"])
+    assert arcs(declared(graph=pd.crosstab(edges.source, edges.target, **how), means=MEANS)) == SEEN
+
+
+def test_a_labelled_noise_matrix_takes_means_by_name():
+    sigma = nx.to_pandas_adjacency(nx.DiGraph(EDGES), nonedge=np.inf)
+    sigma = sigma.mask(np.eye(4, dtype=bool), 1.0)
+    assert arcs(declared(sigma=sigma, means=pd.Series(MEANS))) == SEEN
+
+
+def test_names_change_neither_the_key_nor_the_label():
+    labelled = nx.to_pandas_adjacency(nx.Graph(EDGES))
+    for name, parameter in (("gaussian_side_observations", "graph"), ("collaborative", "network")):
+        named, plain = (environment(name, **{parameter: graph}) for graph in (labelled, labelled.to_numpy()))
+        assert named.parameters != plain.parameters
+        assert (named.identity, named.label) == (plain.identity, plain.label)
+
+
+def test_an_assignment_by_name_and_the_edge_list_of_two_learners():
+    spec = environment("collaborative", network=EDGES, n_bandits=2, assignment={"z": 1, "a": 1, "b": 0, "hub": 0})
+    env = spec.build(Streams(0, 2))
+    assert spec.parameters["learner_names"] == ["z", "a", "b", "hub"]
+    assert env.bandit.tolist() == [1, 1, 0, 0]
+    assert env.gossip[3].tolist() == [0, 0.5, 0.5, 0]
+    assert env.note == "Network: 4 nodes, 3 edges, undirected."
+    assert environment("collaborative", network=[(0, 1)], n_learners=2).parameters["network"] == [[0, 1], [1, 0]]
+
+
+def test_a_run_says_which_graph_it_plays_and_its_figure_names_the_arms():
+    spec = declared(graph=nx.DiGraph(EDGES), means=MEANS)
+    log = simulate(spec, agent("uniform"), horizon=8, replications=2, extras=("pulls",))
+    assert log.cells[0].note == "Feedback graph: 4 nodes, 3 edges, directed."
+    assert [tick.get_text() for tick in log.plot("allocation").axes[0].get_xticklabels()] == ["a", "b", "hub"]
+
+
+@pytest.mark.parametrize(
+    ("parameters", "message"),
+    [
+        ({"graph": EDGES, "means": [0.1] * 4}, "Pass means by name"),
+        ({"graph": EDGES, "means": {"a": 1, "b": 1, "Hub": 1, "z": 1}}, "means lacks 'hub', and has 'Hub' instead"),
+        ({"graph": nx.Graph(EDGES), "means": MEANS | {"y": 1}}, "means has 'y', but the nodes are"),
+        ({"graph": nx.path_graph(3), "means": {1: 0, 2: 0, 3: 0}}, "means lacks '0'"),
+        ({"graph": [(0, 1), (1, 2), (2, 4)], "means": [0.1] * 4}, r"contains arm 4, expected 0\.\.3"),
+        ({"graph": "cycle", "n_arms": 3, "arm_names": ["a", "b"]}, "arm_names has 2 names, but there are 3 arms"),
+        ({"graph": nx.empty_graph(10_001)}, "the limit is 10,000 arms"),
+    ],
+)
+def test_names_that_do_not_fit_get_one_line(parameters, message):
+    with pytest.raises(BadParameter, match=message):
+        declared(**parameters).build(Streams(0, 2))

@@ -1,0 +1,152 @@
+"""Graph files as collections and programs write them."""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import io
+import tarfile
+import zipfile
+from pathlib import Path
+
+import networkx as nx
+import pytest
+
+from bandits.io.graphs import archives
+from bandits.io.graphs.graph import Nodes
+from bandits.io.graphs.read import read_graph
+
+ARMS = Nodes("graph", "arm", limit=100)
+
+
+@pytest.fixture(autouse=True)
+def _in_a_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def read(content, nodes=ARMS, **how):
+    Path("file").write_bytes(content if isinstance(content, bytes) else content.encode())
+    return read_graph("file", nodes, **how)
+
+
+def spelt(graph):
+    """The nodes in their order, and the edges, as in "a b c: a>b b>c=2"."""
+    edges = set()
+    for i, j, weight in graph.edges():
+        ends = (i, j) if graph.directed else sorted((i, j))
+        edge = (">" if graph.directed else "-").join(graph.labels[end] for end in ends)
+        edges.add(edge if weight == 1 else f"{edge}={weight:g}")
+    return f"{' '.join(graph.labels)}: {' '.join(sorted(edges))}"
+
+
+@pytest.mark.parametrize("write", [nx.write_gml, nx.write_graphml, nx.write_gexf, nx.write_pajek])
+@pytest.mark.parametrize("kind", [nx.Graph, nx.DiGraph])
+@pytest.mark.parametrize("pack", [bytes, gzip.compress])
+def test_what_networkx_writes_is_read_back(write, kind, pack):
+    graph = kind([("Zoé", "Al B", {"weight": 2.5}), ("Al B", "Cy", {"weight": 1.0})])
+    graph.add_node("alone")
+    write(graph, "written")
+    expected = "Zoé Al B Cy alone: Al B>Cy Zoé>Al B=2.5"
+    assert spelt(read(pack(Path("written").read_bytes()))) == expected.replace(">", "-" if kind is nx.Graph else ">")
+
+
+FILES = {
+    "SNAP": (
+        "# Directed graph (each unordered pair of nodes is saved once): x.txt\r\n# FromNodeId\tToNodeId\r\n"
+        "30\t1412\r\n30\t7\r\n",
+        "7 30 1412: 30>1412 30>7",
+    ),
+    "SNAP, both directions": ("# Directed graph\n4\t9\n9\t4\n9\t2\n2\t9\n", "2 4 9: 2-9 4-9"),
+    "SNAP, undirected": ("# Undirected graph: x.txt\n1\t2\n1\t3\n3\t4\n", "1 2 3 4: 1-2 1-3 3-4"),
+    "KONECT": ("% sym unweighted\n% 2 4 4\n1 2 \n2\t4 \n", "1 2 3 4: 1-2 2-4"),
+    "KONECT with times": ("% asym positive\n1 2 3 1e9\n3 2  1 2e9\n", "1 2 3: 1>2=3 3>2"),
+    "KONECT, bipartite": ("% bip unweighted\n1 1\n2 1\n", "left 1 left 2 right 1: left 1-right 1 left 2-right 1"),
+    "Matrix Market": ("%%MatrixMarket matrix coordinate real general\n3 3 2\n1 2 .5\n3 1 1\n", "1 2 3: 1>2=0.5 3>1"),
+    "Matrix Market, one %": ("%MatrixMarket matrix coordinate pattern symmetric \n3 3 1\n2 1\n", "1 2 3: 1-2"),
+    "Gephi": (
+        "Source,Target,Type,Id,Label,timeset,Weight\nb,a,Directed,0,,,2\na,c,Undirected,1,,,1\n",
+        "b a c: a>c b>a=2 c>a",
+    ),
+    "names without a header": ("Ash,Birch\nBirch,Elm\n", "Ash Birch Elm: Ash-Birch Birch-Elm"),
+    "names with weights": ("Ash Birch 2\nElm Fir 3\n", "Ash Birch Elm Fir: Ash-Birch=2 Elm-Fir=3"),
+    "a header above weights": ("one;other;weight\nAsh;Elm;0,5\n;;\n", "Ash Elm: Ash-Elm=0.5"),
+    "a note and margins": ("source,target,weight,note,\n0,1,2,ok,\n1,2,1,,\n,,,,\n", "0 1 2: 0-1=2 1-2"),
+    "margins without a header": ("0,1,\n1,2,\n2,3,\n3,0,\n,,\n", "0 1 2 3: 0-1 0-3 1-2 2-3"),
+    "counts above weights": ("4 2\n1 2 5\n2 4 6\n", "1 2 3 4: 1-2=5 2-4=6"),
+    "counts of a dense graph": ("3 4\n0 1\n1 2\n2 0\n1 0\n", "0 1 2: 0-1 0-2 1-2"),
+    "a crosstab": ("source,b,c\na,1,0\nb,0,1\n", "a b c: a>b b>c"),
+    "Pajek, arcs and edges": (
+        '% a comment\n*Vertices 3\n 1 "A a" 0.1 0.2 0.5\n 2 "B"\n 3 "C"\n*Arcs :1 "likes"\n1 2 2\n*Edges\n2 3\n',
+        "A a B C: A a>B=2 B>C C>B",
+    ),
+    "Pajek, no arcs or labels": ("*Vertices 4\r\n*Arcs\r\n*Edges\r\n1 2 1\r\n", "1 2 3 4: 1-2"),
+    "Pajek, lists": ('*Vertices 3\n1 "x"\n2 "x"\n3 "y"\n*Edgeslist\n1 2 3\n', "1 2 3: 1-2 1-3"),
+    "Pajek, matrix": ("*Vertices 2\n*Matrix\n0 0.5\n0 0\n", "1 2: 1>2=0.5"),
+    "GML, no labels, an edge twice": (
+        'Creator "x"\ngraph\n[\n node [ id 2 ]\n node [ id 1 ]\n' + " edge [ source 2 target 1 value 3 ]\n" * 2 + "]",
+        "1 2: 1-2=3",
+    ),
+}
+
+
+@pytest.mark.parametrize("case", FILES)
+def test_a_file_gives_its_nodes_and_edges(case):
+    content, expected = FILES[case]
+    assert spelt(read(content)) == expected
+
+
+def test_the_graph_in_an_archive_is_found_beside_its_documentation():
+    content, expected = FILES["KONECT"]
+    with zipfile.ZipFile(zipped := io.BytesIO(), "w") as archive:
+        archive.writestr("readme.html", "<html>")
+        archive.writestr("club.edges", content)
+    with tarfile.open(fileobj=(tarred := io.BytesIO()), mode="w") as tar:
+        for name in ("README.club", "out.club"):
+            Path(name).write_text(content)
+            tar.add(name, f"club/{name}")
+    assert spelt(read(zipped.getvalue())) == spelt(read(bz2.compress(tarred.getvalue()))) == expected
+
+
+def test_a_first_row_that_may_be_counts_or_an_edge():
+    content = "5 4\n0 1\n1 2\n2 3\n3 4\n"
+    with pytest.warns(UserWarning, match="took the first row for the numbers of nodes"):
+        assert spelt(read(content)) == "0 1 2 3 4: 0-1 1-2 2-3 3-4"
+    assert spelt(read(content, Nodes("graph", "arm", 100, n=6))).endswith("4-5")
+
+
+def test_weights_that_do_not_count_may_be_anything():
+    content = "source,target,weight\n0,1,\n1,2,-3\n"
+    assert spelt(read(content, weighted=False)) == "0 1 2: 0-1 1-2"
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        ("source,target,weight\na,b,\nb,c,3\n", r"edge \(a, b\) of the graph has a weight that is empty"),
+        ("0 1 2\n1 2\n2 3 4\n3 4 1\n", r"edge \(1, 2\) of the graph has a weight that is empty"),
+        ("source,target\na,b\nc,\n", "row 3, column 2 is empty"),
+        ("who,whom\nAsh,Elm\n", "may be a header or an edge"),
+        ("# only a comment\n", "holds no numbers"),
+        ("graph [ node [ id 1 ] edge [ source 1 target 2 ] ]", "cannot read file: .*undefined target"),
+        ("<graphml><graph>", "cannot read file: "),
+        ("*Vertices 2\n*Edges\n1 3\n", r"the vertex 3, expected 1\.\.2"),
+        ("digraph G { a -> b }", "it is DOT"),
+        ("%%MatrixMarket matrix coordinate pattern general\n2 3 1\n1 3\n", "expected a square adjacency matrix"),
+        ("%%MatrixMarket matrix coordinate pattern general\n9000000 9000000 1\n1 3\n", "the limit is 100 arms"),
+        ("*Vertices 900000000\n", "the limit is 100 arms"),
+        ("".join(f"{i} {i + 1}\n" for i in range(100)), "101 nodes, but the limit is 100 arms"),
+    ],
+)
+def test_a_bad_file_gets_one_line(content, message):
+    with pytest.raises(ValueError, match=message) as refused:
+        read(content)
+    assert "\n" not in str(refused.value)
+
+
+def test_a_huge_file_is_refused_before_it_is_parsed(monkeypatch):
+    monkeypatch.setattr(archives, "MAX_EDGES", 10)
+    with pytest.raises(ValueError, match="about 11 edges, but the limit is 10"):
+        read("0 1\n" * 11)
+    monkeypatch.setattr(archives, "MAX_BYTES", 1000)
+    with pytest.raises(ValueError, match="unpacked: use a subgraph"):
+        read(gzip.compress(b" " * 2000))
