@@ -54,4 +54,6 @@ def reward_range(low: float, high: float, interval: Sequence[float] | None) -> t
         return 0.0, 1.0
     if low == high:
         return min(low, 0.0), max(high, 0.0)
-    return (float(low), float(high)) if np.isfinite(high - low) else None
+    if not np.isfinite(high - low):
+        return None
+    return float(low), float(high)

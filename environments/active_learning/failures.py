@@ -102,10 +102,10 @@ class Failures(FromTable):
         self._unknown = np.full(streams.size, np.nan)
         self.most_rounds = len(self.wrong)
         self.problem = Problem(
-            n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._away
+            n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._checked_items
         )
 
-    def _away(self, t: int) -> BoolArray:
+    def _checked_items(self, t: int) -> BoolArray:
         """Items that were checked, (K, B)."""
         return self._checked
 

@@ -22,10 +22,11 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
+from bandits.interfaces import SupportsEstimate, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.identifiers import without_identifiers
 from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem, method
+from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
@@ -63,7 +64,10 @@ def of_table(
     """Items, labels, and what was assumed while the file was read."""
     table = read_table(data, digest, decimal)
     label = table.label_column(label, "labels")
-    names, left_out = without_identifiers(table, table.others(label)) if features is None else (list(features), None)
+    names = list(features or ())
+    left_out = None
+    if features is None:
+        names, left_out = without_identifiers(table, table.others(label))
     note = " ".join(filter(None, (table.note, left_out))) or None
     return table.features(names), table.numbers(label, "labels"), note
 
@@ -111,7 +115,7 @@ class Labels(FromTable):
             raise ValueError(f"data must be spring (with side at least 1) or a file, got data='{data}' and side={side}")
         self._noise = streams.reward
         self._sd = sd
-        self._agent = None
+        self._agent: SupportsEstimate | None = None
         self._unknown = np.full(streams.size, np.nan)
         self.problem = Problem(n_arms=len(items), feedback="label", arm_values=items)
 
@@ -121,7 +125,7 @@ class Labels(FromTable):
         Raises:
             UnsupportedProblem: The agent has none.
         """
-        if method(agent, "estimate") is None:
+        if not supports(agent, SupportsEstimate):
             raise UnsupportedProblem(
                 "predicts no labels. Use leverage_sampling, or give the agent a method estimate()."
             )

@@ -41,7 +41,7 @@ def _gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
 
 
 class _Adversary(BaseEnvironment):
-    """What tables and functions share: the problem, and the draw of Bernoulli rewards."""
+    """Base class of oblivious and adaptive adversaries: the problem, and the draw of Bernoulli rewards."""
 
     regret_is_gap = False  # it is measured against the best fixed arm, and may be negative
 
@@ -52,7 +52,9 @@ class _Adversary(BaseEnvironment):
         self.problem = Problem(n_arms=n_arms, reward_range=interval)
 
     def _feedback(self, t: int, value: FloatArray, gain: FloatArray) -> Feedback:
-        reward = value if self._noise is None else (self._noise.uniform(t) < value).astype(np.float64)
+        reward = value
+        if self._noise is not None:
+            reward = (self._noise.uniform(t) < value).astype(np.float64)
         return Feedback(reward, gain - value)
 
 

@@ -66,7 +66,9 @@ def _in_order(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
 
 def _outcomes(name: str, row: Any) -> list[list[float]]:
     """The equally likely rewards of each arm on one class."""
-    entries = [entry if isinstance(entry, list) else [entry] for entry in row] if isinstance(row, list) else [[]]
+    entries: list[list[Any]] = [[]]  # which is refused below
+    if isinstance(row, list):
+        entries = [entry if isinstance(entry, list) else [entry] for entry in row]
     if not all(entry and all(isinstance(x, int | float) and abs(x) < 1e300 for x in entry) for entry in entries):
         raise ValueError(
             f"rewards of class '{name}' must be a list with, for each arm, a finite number or a list of equally likely "

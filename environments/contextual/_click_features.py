@@ -35,10 +35,10 @@ def described(
     """
     columns: dict[str, list[FloatArray]] = {}
     left_out: list[str] = []
-    for name in rest if asked is None else map(log.find, asked):
+    names = rest if asked is None else map(log.find, asked)
+    for name in names:
         column = log.column(name)
-        reason = _unfit(log, name, column, reward) if asked is None else None
-        if reason is not None:
+        if asked is None and (reason := _reason_to_leave_out(log, name, column, reward)) is not None:
             left_out.append(f"{name} ({reason})")
             continue
         numbers = _as_numbers(log, name, column)
@@ -71,14 +71,18 @@ def log_preparation(
     data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]
 ) -> Callable[[], Preparation] | None:
     """The `Problem.preparation` of a log with these features. It reads the file again, so only if it is called."""
-    return partial(_preparation, data, digest, decimal, used) if used and is_file(data) else None
+    if not used or not is_file(data):
+        return None
+    return partial(_preparation, data, digest, decimal, used)
 
 
 @lru_cache(maxsize=4)
 def _preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
     log = read_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
-    for name in dict.fromkeys(what if what in log.frame.columns else what.partition(" of ")[2] for what in used):
+    # A feature is a column, or a part of its times, such as "hour of visited_at".
+    columns = [what if what in log.frame.columns else what.partition(" of ")[2] for what in used]
+    for name in dict.fromkeys(columns):
         numbers |= _as_numbers(log, name, log.column(name))
     return preparation_of((part for what in used for part in numbers[what].items()), _rounded_moments, keeps=_varies)
 
@@ -117,8 +121,8 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, Fl
     return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
 
 
-def _unfit(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:
-    """Why a column does not describe visitors; None if it may."""
+def _reason_to_leave_out(log: Table, name: str, column: Any, reward: FloatArray) -> str | None:
+    """Return the reason why a column is no feature of the context; None if it may be one."""
     if snake_case(name) in OUTCOME | PROPENSITY:
         return "known only afterwards, by its name"
     if column.isna().all():
@@ -153,5 +157,7 @@ def _follows_clicks(column: Any, reward: FloatArray) -> bool:
     if not nothing.any() or column[nothing].nunique(dropna=False) > 1:
         return False
     usual = column[nothing].iloc[0]
-    others = int((column.notna() if usual != usual else column != usual).sum())
+    is_empty = usual != usual
+    differs = column.notna() if is_empty else column != usual
+    others = int(differs.sum())
     return others > 0 and bool((1 - nothing.mean()) ** others < 1e-3)

@@ -49,13 +49,11 @@ def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[A
     values = log.numbers(name, "propensities")
     bad = np.flatnonzero((values <= 0) | (values > 1))
     if bad.size:
+        remedy = "check that the column holds the propensities"
+        if 1 < values.max() <= 100:
+            remedy = "divide percentages by 100"
         raise ValueError(
-            f"{where}, row {bad[0] + 1} is {values[bad[0]]:g}, expected a probability above 0 and at most 1: "
-            + (
-                "divide percentages by 100"
-                if 1 < values.max() <= 100
-                else "check that the column holds the propensities"
-            )
+            f"{where}, row {bad[0] + 1} is {values[bad[0]]:g}, expected a probability above 0 and at most 1: {remedy}"
         )
     return values
 
@@ -101,7 +99,9 @@ def check_propensities(
     bets += [_bet(name, _groups(part), drawn, likely, n_arms) for name in features for part in features[name]]
     if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
         return
-    worst = bets[0] if bets[0].wealth > math.log(LEAST_WEALTH) else max(bets, key=lambda bet: bet.wealth)
+    worst = bets[0]  # the bet on all visitors explains the most, so a feature is blamed only if it fails
+    if not worst.wealth > math.log(LEAST_WEALTH):
+        worst = max(bets, key=lambda bet: bet.wealth)
     arm = arms[worst.arm]
     n = len(shown)
     rows = np.bincount(shown, minlength=n_arms)
@@ -128,13 +128,16 @@ def check_propensities(
 
 
 def _percent(share: float) -> str:
-    return f"{100 * share:.{0 if share >= 0.1 else 1}f} %"
+    decimals = 0 if share >= 0.1 else 1
+    return f"{100 * share:.{decimals}f} %"
 
 
 def _groups(column: FloatArray) -> IntArray:
     """Visitors in up to four groups: quarters by their number, or the two values of a column that has two."""
     group: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
-    return group if group.any() else (column > column.min()).astype(np.int64)
+    if group.any():
+        return group
+    return (column > column.min()).astype(np.int64)
 
 
 def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int) -> _Bet:

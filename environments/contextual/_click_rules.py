@@ -56,12 +56,19 @@ class Groups:
         if self.names is not None:
             return listed([name for name, is_chosen in zip(self.names, chosen, strict=True) if is_chosen], "or")
         phrases = []
-        for is_chosen, parts in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
-            first, *_, last = [*parts] * 2
-            if is_chosen:
-                begin = self.ends[first - 1]
-                end = self.ends[min(last, len(self.ends) - 1)]
-                phrases.append(self.scale[0 if first == 0 else 2 if last == len(self.ends) else 1].format(begin, end))
+        lowest, inner, highest = self.scale
+        for is_chosen, run in groupby(range(len(self)), key=lambda part: bool(chosen[part])):
+            if not is_chosen:
+                continue
+            parts = list(run)
+            first, last = parts[0], parts[-1]
+            if first == 0:
+                template = lowest
+            elif last == len(self.ends):
+                template = highest
+            else:
+                template = inner
+            phrases.append(template.format(self.ends[first - 1], self.ends[min(last, len(self.ends) - 1)]))
         return " or ".join(phrases)
 
 
@@ -109,7 +116,9 @@ def best_rule(
             show = [[arms[k], groups.described(best == k)] for k in dict.fromkeys(best.tolist())]
             rule = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
-    return rule if rule is not None and len(rule["show"]) > 1 else None
+    if rule is None or len(rule["show"]) == 1:  # one arm for all groups is no targeting
+        return None
+    return rule
 
 
 def _means(
@@ -131,7 +140,7 @@ def _groups(log: Table, name: str) -> Groups | None:
     """Groups of visitors by a column, or by a part of its times; None if it has none that people can name."""
     if name not in log.frame.columns:
         part, _, column = name.partition(" of ")
-        return _of_times(part, log.times(column).dt)
+        return _time_groups(part, log.times(column).dt)
     column = log.frame[name]
     if is_number(column):
         values = log.numbers(name)
@@ -143,10 +152,12 @@ def _groups(log: Table, name: str) -> Groups | None:
         codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
     except TypeError:  # lists
         return None
-    return Groups(codes, list(words)) if 1 < len(words) <= MOST_WORDS + 1 else None
+    if not 1 < len(words) <= MOST_WORDS + 1:
+        return None
+    return Groups(codes, list(words))
 
 
-def _of_times(part: str, times: Any) -> Groups:
+def _time_groups(part: str, times: Any) -> Groups:
     if part == "hour":
         ends = [f"{hour}:00" for hour in range(HOURS, 24, HOURS)]
         return Groups(times.hour.to_numpy() // HOURS, ends=ends, scale=("before {1}", "{0} to {1}", "{0} or later"))

@@ -52,7 +52,8 @@ def periods(shown: IntArray, reward: FloatArray, propensity: FloatArray, times: 
     n = len(shown)
     steps = np.diff(reward)
     by_reward = (steps >= 0).all() or (steps <= 0).all()
-    for clocks in (times, [] if by_reward else [np.arange(n)]):
+    row_order = [] if by_reward else [np.arange(n)]
+    for clocks in (times, row_order):
         found = []
         for clock in clocks:
             earlier = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
@@ -159,25 +160,26 @@ def _fit(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArr
     wanted = arms - length @ part
     solved = wanted @ np.linalg.pinv(normal, 1e-12, hermitian=True)
 
-    def of_cells(k: int) -> FloatArray:
-        """How much each cell counts in the value of arm k."""
+    def cell_weights(k: int) -> FloatArray:
+        """Return the weight of each cell in the value of arm k."""
         counts: FloatArray = mass * (solved[k] - (part @ solved[k])[:, None]) + length[:, None] * part
         return arms[k : k + 1] if len(rows) == 1 else counts
 
     def summed(cells: FloatArray, power: int) -> FloatArray:
-        return np.array([(of_cells(k) ** power * cells).sum() for k in range(len(arms))])
+        return np.array([(cell_weights(k) ** power * cells).sum() for k in range(len(arms))])
 
     mean = summed(cell, 1)
     level = (part * (cell - mean)).sum(axis=1) * (len(rows) > 1)
     residual = reward - level[period] - mean[shown]
     squares = _sums(period, shown, weight**2) / divisor**2
     best = int(mean.argmax())
-    own = (of_cells(best) ** 2 * squares).sum()
-    contrasts = [(of_cells(k) - of_cells(best)) ** 2 * squares for k in range(len(arms))]
+    own = (cell_weights(best) ** 2 * squares).sum()
+    contrasts = [(cell_weights(k) - cell_weights(best)) ** 2 * squares for k in range(len(arms))]
     # To drop an arm for good is optional stopping. Up to twice the variance pays for it, as Pocock's boundary would.
     there = length @ ((rows.cumsum(axis=0) > 0) & (rows[::-1].cumsum(axis=0)[::-1] > 0))
     stopped = 2 - np.minimum(there, there[best])
-    compared = [own if k == best else max(stopped[k] * c.sum() - own, c[:, k].sum()) for k, c in enumerate(contrasts)]
+    compared = [max(stopped[k] * c.sum() - own, c[:, k].sum()) for k, c in enumerate(contrasts)]
+    compared[best] = own
     connected = np.allclose(solved @ normal, wanted, atol=1e-6)
     return _Fit(
         mean=mean,

@@ -154,12 +154,14 @@ def click_log(
         raise ValueError(f"data must be a file, such as visits.csv, or {BUILT_IN}, got '{data}'")
     log = read_table(data, digest, decimal)
     asked = action, reward, propensity
-    action = _usual(log, action, "action", ARM)
-    reward = _usual(log, reward, "reward", OUTCOME | SOLD, EARNED)
-    propensity = _usual(log, propensity, None, PROPENSITY)
+    action = _column_for_role(log, action, "action", ARM)
+    reward = _column_for_role(log, reward, "reward", OUTCOME | SOLD, EARNED)
+    propensity = _column_for_role(log, propensity, None, PROPENSITY)
     roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
     taken = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
-    notes = [log.note, f"{data}: {', '.join(taken)}." if taken else None]
+    notes = [log.note]
+    if taken:
+        notes.append(f"{data}: {', '.join(taken)}.")
     arms, shown = log.choices(action, "arm")
     if len(arms) < 2:
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}, expected at least two")
@@ -176,9 +178,13 @@ def click_log(
             f"The logging policy changed over time, and propensities fall to {likely.min():.2g}, so the log says "
             f"little about the arms that it dropped. Show each arm with a probability of at least {floor:.2g}."
         )
+    contexts = None
+    if columns:
+        contexts = standard_columns([part for parts in columns.values() for part in parts])
+    is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     return ClickLog(
         name=data,
-        features=standard_columns([part for parts in columns.values() for part in parts]) if columns else None,
+        features=contexts,
         action=shown,
         reward=rewards,
         propensity=likely,
@@ -189,19 +195,19 @@ def click_log(
         columns=(action, reward),
         rule=best_rule(log, columns, shown, rewards, likely, names, period),
         period=period,
-        propensity_column=None if propensity in {EQUAL, SHARES} - {*log.frame.columns} else propensity,
+        propensity_column=None if is_keyword else propensity,
     )
 
 
 def _times(log: Table, names: Iterable[str]) -> Iterator[Any]:
-    """Those of the columns that hold a time in every row, as numbers (n,)."""
+    """Yield the columns that hold a time in every row, as ranks (n,)."""
     for name in names:
         with suppress(ValueError):  # `described` names the columns that cannot be read
             if (times := log.times(name)) is not None and times.notna().all():
                 yield times.rank().to_numpy()
 
 
-def _usual(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
+def _column_for_role(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
     """The column that was named; if none was, the only one with a usual name."""
     if name != default or default in log.frame.columns:
         return name

@@ -94,7 +94,9 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
         )
     import pandas as pd
 
-    features = data[0].toarray() if hasattr(data[0], "toarray") else data[0]
+    features = data[0]
+    if hasattr(features, "toarray"):  # a sparse matrix
+        features = features.toarray()
     labels = np.asarray(_in_order_of(features, data[1]))
     if getattr(features, "ndim", 2) > 2:
         raise ValueError(f"X must have the shape (n, d), got {features.shape}: pass X.reshape(len(X), -1)")
@@ -104,9 +106,8 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
         {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}
     )
     used = given.get("features") or frame.columns
-    if codes := [
-        name for name in frame.select_dtypes("category") if name in used and is_number(frame[name].cat.categories)
-    ]:
+    categorical = frame.select_dtypes("category")
+    if codes := [name for name in categorical if name in used and is_number(frame[name].cat.categories)]:
         given.setdefault("categories", codes)
     if labels.dtype.kind == "f" and 2 * len(np.unique(labels)) > max(len(labels), 40):
         raise ValueError(f"y must hold classes, got {len(np.unique(labels)):,} different numbers: put them into bins")
@@ -121,7 +122,8 @@ def _as_frame(given: dict[str, Any]) -> dict[str, Any]:
 
 def _in_order_of(features: Any, labels: Any) -> Any:
     """Match ``y`` to the rows of ``X``: by index if both have one of their own, else by position."""
-    rows, own = index_of(features), index_of(labels)
+    rows = index_of(features)
+    own = index_of(labels)
     if rows is None or own is None:
         return labels
     if not is_default(rows) and not is_default(own):
@@ -245,7 +247,11 @@ def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool)
     Features of other data look like propensities, too, now and then: that counts only beside an outcome.
     """
     kind = snake_case(label)
-    beside = SHOWN if kind in OUTCOME else OUTCOME if kind in SHOWN or has_propensities else set[str]()
+    beside: set[str] = set()  # names of columns that make a log of the table, together with this label
+    if kind in OUTCOME:
+        beside = SHOWN
+    elif kind in SHOWN or has_propensities:
+        beside = OUTCOME
     signs = [name for words in (PROPENSITY, beside) for name in names if snake_case(name) in words]
     if signs:
         raise ValueError(

@@ -80,8 +80,9 @@ def _index_entry(encoder: str, texts: Sequence[str]) -> bytes | None:
 
 def _index(encoder: Any, texts: Sequence[str]) -> Path | None:
     """The file with the digest, and any warning, for these texts and a model's present files; None for a function."""
-    files = files_of(str(encoder)) if isinstance(encoder, str | Path) else None
-    return None if files is None else _path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
+    if not isinstance(encoder, str | Path) or (files := files_of(str(encoder))) is None:
+        return None
+    return _path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
 
 
 def _store(content: bytes) -> str:

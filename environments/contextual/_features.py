@@ -65,7 +65,7 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     known = given.pop("embedding") if isinstance(given.get("embedding"), str) else None
     if (encoder := given.get("encoder")) is None:
         return given
-    if isinstance(encoder, str) and str(known).startswith(_made_for(given)):
+    if isinstance(encoder, str) and str(known).startswith(_parameters_hash(given)):
         return given | {"embedding": known}
     if not isinstance(encoder, str | Path):
         load(encoder)  # refuses what is no function
@@ -73,10 +73,12 @@ def with_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
         raise BadParameter("encoder needs a table with a column of text: give a file or a data frame as data")
     table = read_table(given["data"], given["digest"], given.get("decimal"))
     features, categories, text = (_names(given, name) for name in ("features", "categories", "text"))
-    names = [*map(table.find, features)] or (table.others(given["label"]) if "label" in given else [])
+    names = [*map(table.find, features)]
+    if not names and "label" in given:
+        names = table.others(given["label"])
     columns = _text_columns(table, names, Encoding(categories, text))
     given["encoder"], digest = embed(encoder, _texts(table, columns))
-    return given | {"embedding": _made_for(given) + digest}
+    return given | {"embedding": _parameters_hash(given) + digest}
 
 
 def _names(given: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
@@ -85,7 +87,8 @@ def _names(given: Mapping[str, Any], parameter: str) -> tuple[str, ...]:
     return tuple(names)
 
 
-def _made_for(given: Mapping[str, Any]) -> str:
+def _parameters_hash(given: Mapping[str, Any]) -> str:
+    """Hash the parameters that an embedding depends on."""
     said = [given.get(name) for name in ("encoder", "digest", "label")]
     said += [_names(given, name) for name in ("features", "categories", "text")]
     return digest_of(json.dumps(said, default=str).encode())[:6] + "-"
@@ -118,15 +121,18 @@ def prepared(
     for name in names:
         if name in words:
             raw += _indicators(table, name, name in named)
+        elif name in texts:
+            raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
-            kind: Any = "text" if name in texts else "list" if is_lists(table.column(name)) else "number"
-            numbers = texts[name] if name in texts else table.vectors(name)
-            raw += ((Source(name, kind, i), column) for i, column in enumerate(numbers.T))
+            kind: Any = "list" if is_lists(table.column(name)) else "number"
+            raw += ((Source(name, kind, i), column) for i, column in enumerate(table.vectors(name).T))
     contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
     done = (("one-hot", words), ("embedded", list(texts)))
     note = "; ".join(f"{how}: {some(columns, 'and')}" for how, columns in done if columns)
     preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist())
-    return contexts, preparation, f"{contexts.shape[1]} features; {note}." if note else None
+    if not note:
+        return contexts, preparation, None
+    return contexts, preparation, f"{contexts.shape[1]} features; {note}."
 
 
 def assembled(
@@ -228,7 +234,9 @@ def _text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> lis
         return columns
     named.update(table.schema.categories)
     words = [name for name in names if name not in named and _holds_words(table, name)]
-    free = words if len(words) == 1 else [name for name in words if not _are_categories(_words(table, name))]
+    if len(words) == 1:
+        return words
+    free = [name for name in words if not _are_categories(_words(table, name))]
     if len(free) == 1:
         return free
     if not words:

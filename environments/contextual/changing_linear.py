@@ -94,7 +94,9 @@ class ChangingLinear(Linear):
         self._stream = streams.instance
         self._norm = parameter_norm
         self._drift = drift
-        self._later = dict.fromkeys(starts[1:]) if thetas is None else dict(zip(starts[1:], thetas[1:], strict=True))
+        self._later: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])  # by round; None is drawn then
+        if thetas is not None:
+            self._later.update(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context
         if thetas is not None and context is not None and context.parameter_norm is not None:
             self.problem = replace(self.problem, context=replace(context, parameter_norm=longest(thetas)))

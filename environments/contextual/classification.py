@@ -117,7 +117,9 @@ class Classification(DrawnRows):
         """The reward of the arm on the row's class; regret compares its mean with the best one for that class."""
         labels = self._labels[self.row]
         mean = self._rewards.means[labels, action]
-        reward = self._rewards.drawn(labels, action, self._noise.uniform(t)) if self._rewards.random else mean
+        reward = mean
+        if self._rewards.random:
+            reward = self._rewards.drawn(labels, action, self._noise.uniform(t))
         return Feedback(reward, self._best[labels] - mean)
 
     def best_action(self, t: int) -> IntArray:
@@ -130,6 +132,6 @@ class Classification(DrawnRows):
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """By how much the mean of an arm over all rows falls short of the best one, shape (B,)."""
+        """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

@@ -137,8 +137,12 @@ class Linear(Arms):
         sd: float | Sequence[float] = 1.0,
         link: Literal["identity", "logistic"] = "identity",
     ) -> None:
-        self._law = features if isinstance(features, str) else None
-        rows = None if isinstance(features, str) else matrix("features", features)
+        self._law: Law | None = None
+        rows = None
+        if isinstance(features, str):
+            self._law = features
+        else:
+            rows = matrix("features", features)
         if shared and (rows is not None or fixed):
             raise ValueError(
                 "shared features are drawn in every round, so they cannot be given or fixed. Remove shared, or "
@@ -154,7 +158,8 @@ class Linear(Arms):
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
         levels = noise_levels(sd, n_arms) if link == "identity" else None
         super().__init__(streams, zeros((n_arms, streams.size)), levels)
-        self.gaps, self._best = empty(self.means.shape), empty(streams.size, np.int64)  # written in every round
+        self.gaps = empty(self.means.shape)  # written in every round, as is the best arm
+        self._best = empty(streams.size, np.int64)
         self._context_stream = streams.context
         self._scratch = empty(streams.size)
         self._x = empty(self._shape)
@@ -165,23 +170,29 @@ class Linear(Arms):
         self._fixed = fixed or rows is not None
         if self._fixed:
             self._set_means()
-        self.problem = Problem(
-            n_arms=n_arms,
-            noise_sd=None if self.sd is None else self.sd.copy(),
-            reward_range=(0.0, 1.0) if self.sd is None else None,
-            context=self._facts(rows, None if self.sd is None else norm),
-        )
+        if self.sd is None:  # the logistic link
+            self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0), context=self._describe_context(rows, None))
+        else:
+            self.problem = Problem(n_arms=n_arms, noise_sd=self.sd.copy(), context=self._describe_context(rows, norm))
 
-    def _facts(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:
-        half = 1.0 / math.sqrt(self._shape[0])
-        ranges = {"sphere": (-1.0, 1.0), "cube": (-half, half), "gaussian": None}
-        fixed = None if not self._fixed else self._x.copy() if rows is None else rows.T[:, :, None].copy()
+    def _describe_context(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:
+        """Build the `Context` that agents are told; ``rows`` are the features (K, d) if they were given."""
+        fixed = feature_norm = feature_range = None
+        if rows is not None:
+            fixed = rows.T[:, :, None].copy()
+            feature_norm = longest(rows)
+        elif self._fixed:
+            fixed = self._x.copy()
+        if self._law in ("sphere", "cube"):  # Gaussian features are unbounded
+            half = 1.0 if self._law == "sphere" else 1.0 / math.sqrt(self._shape[0])
+            feature_norm = 1.0
+            feature_range = (-half, half)
         return Context(
             n_features=self._shape[0],
             per_arm=not self._shared,
             features=fixed,
-            feature_norm=longest(rows) if rows is not None else None if self._law == "gaussian" else 1.0,
-            feature_range=None if self._law is None else ranges[self._law],
+            feature_norm=feature_norm,
+            feature_range=feature_range,
             parameter_norm=parameter_norm,
         )
 
@@ -237,9 +248,9 @@ def _parameter(
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")
     rows = matrix("parameter", parameter if per_arm else [parameter])  # type: ignore[arg-type, list-item]  # rows by the test above
-    if rows.shape != (n_arms if per_arm else 1, d):
-        wanted = f"{n_arms} lists of {d} numbers" if per_arm else f"{d} numbers, one for each feature"
-        got = f"{rows.shape[0]} lists of {rows.shape[1]}" if per_arm else f"{rows.shape[1]}"
-        raise ValueError(f"parameter must be {wanted}, got {got}")
+    if per_arm and rows.shape != (n_arms, d):
+        raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, got {len(rows)} lists of {rows.shape[1]}")
+    if not per_arm and rows.shape != (1, d):
+        raise ValueError(f"parameter must be {d} numbers, one for each feature, got {rows.shape[1]}")
     theta = np.ascontiguousarray(np.broadcast_to(rows.T[:, :, None], (d, rows.shape[0], streams.size)))
     return theta, longest(rows)

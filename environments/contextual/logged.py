@@ -91,9 +91,9 @@ class Logged(FromTable):
         self._log = log
         self._replay = Replay(log, streams)
         size = streams.size
-        self._rates: FloatArray | None = None  # fitted when somebody plays: that takes a while
+        self._rates: FloatArray | None = None  # fitted in the first round, for that takes a while
         self._refused = 0
-        self._wants_alike = False
+        self._agent_ignores_context = False
         self._context = None if log.features is None else np.empty((log.features.shape[1], size))
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
@@ -109,7 +109,7 @@ class Logged(FromTable):
 
     def watch(self, agent: Any) -> None:
         """Record whether the agent ignores the context."""
-        self._wants_alike = Abilities.of(agent).ignores_context
+        self._agent_ignores_context = Abilities.of(agent).ignores_context
 
     def observe(self, t: int) -> FloatArray | None:
         """Features of the next visitors: (d, B), or None."""
@@ -119,7 +119,7 @@ class Logged(FromTable):
 
     def refuse(self, t: int, action: IntArray) -> FloatArray | None:
         """Return new contexts where the logged arm differs from the agent's; None if all agree."""
-        if self._context is None or self._wants_alike:  # `step` finds a row that shows what the agent wants
+        if self._context is None or self._agent_ignores_context:  # `step` finds a row that shows what the agent wants
             return None
         if not self._replay.advance(action):
             return None
@@ -143,7 +143,8 @@ class Logged(FromTable):
         self._total += reward
         self._used += 1 / self._log.propensity[self._replay.row]
         if self._log.clicks:
-            self._rates = held_out_rates(self._log) if self._rates is None else self._rates
+            if self._rates is None:
+                self._rates = held_out_rates(self._log)
             self._fitted += self._rates[self._replay.row]
         self._replay.score(reward)
         return self._feedback
@@ -154,7 +155,9 @@ class Logged(FromTable):
         rounds = self._replay.half_rounds
         halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
         columns = {"log_share": self._used / len(self._log.action), "halves": halves.astype(np.float32)}
-        return columns | {"fitted": self._fitted} if self._log.clicks else columns
+        if self._log.clicks:
+            columns["fitted"] = self._fitted
+        return columns
 
     def about(self) -> dict[str, Any]:
         """Summarise the log in plain data."""

@@ -22,10 +22,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
-from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem, method
+from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.text.numbers import count_text
 
@@ -73,11 +74,15 @@ def score_table(
     """Read a table; the arguments are those of `Scored`, and ``costs`` is empty unless it names columns."""
     if data != BUILT_IN and not is_file(data):
         raise ValueError(f"data must be a file, such as answers.csv, or {BUILT_IN}, got '{data}'")
-    built_in = data == BUILT_IN
-    table = read_table(str(Path(__file__).parent / "data" / f"{data}.parquet") if built_in else data, digest, decimal)
-    scores, features = (tuple(map(table.find, names)) for names in (scores, features))
-    scores = scores or (MODELS if built_in else ())
-    features = features or (tuple(name for name in table.frame.columns if name not in MODELS) if built_in else ())
+    path = data
+    if data == BUILT_IN:
+        path = str(Path(__file__).parent / "data" / f"{data}.parquet")
+    table = read_table(path, digest, decimal)
+    scores = tuple(map(table.find, scores))
+    features = tuple(map(table.find, features))
+    if data == BUILT_IN:
+        scores = scores or MODELS
+        features = features or tuple(name for name in table.frame.columns if name not in MODELS)
     if len(set(scores)) < 2 or len(set(scores)) < len(scores):
         raise ValueError(f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}")
     if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
@@ -86,7 +91,9 @@ def score_table(
         )
     if not features and (named := encoding.categories + encoding.text):
         raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
-    contexts, preparation, encoded = prepared(table, features, encoding) if features else (None, None, None)
+    contexts = preparation = encoded = None
+    if features:
+        contexts, preparation, encoded = prepared(table, features, encoding)
     paid = table.matrix(costs, "costs") if costs else None
     note = " ".join(filter(None, (table.note, encoded))) or None
     return ScoreTable(contexts, table.matrix(scores, "scores"), paid, scores, note, preparation)
@@ -146,7 +153,9 @@ class Scored(DrawnRows):
         named = tuple(entry for entry in costs or () if isinstance(entry, str))
         table = score_table(data, tuple(scores), tuple(features), named, digest, decimal, encoding)
         n_arms = table.scores.shape[1]
-        cost = table.costs if table.costs is not None else np.asarray(costs or [0.0] * n_arms, dtype=np.float64)
+        cost = table.costs
+        if cost is None:
+            cost = np.asarray(costs or [0.0] * n_arms, dtype=np.float64)
         if cost.shape[-1] != n_arms or not np.isfinite(cost).all():
             raise ValueError(
                 f"costs must be {n_arms} finite numbers or columns, one for each arm, or null, got {[*(costs or [])]}"
@@ -183,8 +192,12 @@ class Scored(DrawnRows):
     def watch(self, agent: Any) -> None:
         """Give all arms the same rows, if the agent asks for that."""
         shares = Abilities.of(agent).shares_items
-        self._pulls = np.zeros((self.problem.n_arms, self._lane.size), dtype=np.int64) if shares else None
-        self._halves_unpaired = not shares and hasattr(agent, "phases") and method(agent, "answer") is not None
+        self._pulls = None
+        if shares:
+            self._pulls = np.zeros((self.problem.n_arms, self._lane.size), dtype=np.int64)
+        self._halves_unpaired = (
+            not shares and supports(agent, SupportsPhases) and supports(agent, SupportsRecommendation)
+        )
 
     def remarks(self, agent: Any) -> list[str]:
         """Name the better way to spend a fixed budget on a table."""
@@ -208,6 +221,6 @@ class Scored(DrawnRows):
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """By how much the mean of an arm over all rows falls short of the best one, shape (B,)."""
+        """The gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

@@ -88,6 +88,6 @@ class Wheel(BaseEnvironment):
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """By how much the mean of an arm over the disc falls short of the best one, shape (B,)."""
+        """The gap between the best mean over the disc and that of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

@@ -15,7 +15,7 @@ FAR = 3.5  # standard errors by which the leader is behind in a segment
 
 
 def warnings_about(design: Design) -> tuple[str, ...]:
-    """What may mislead, a sentence each."""
+    """Return a warning for each outlier, reversal in a segment, or missing count of visitors."""
     outcome = design.rows.columns[design.rows.outcome]
     return (*_outlier(design.sample, outcome), *_reversal(design), *_no_visitors(design, outcome))
 

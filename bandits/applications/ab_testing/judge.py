@@ -21,6 +21,7 @@ import numpy as np
 from ...analysis.statistics.groups import Difference, Group, best_of, difference, interval, split_p, tail_of_each
 from ...errors import BadParameter
 from ...io.tables.table import Table
+from ...numerics.arrays import FloatArray
 from ..design.design import find_design
 from ..design.estimates import Pair, error_of
 from ..design.questions import Reading
@@ -122,28 +123,31 @@ def judge(
     check_alpha(alpha)
     visitors = [group.n for group in groups]
     assigned = list(outcomes.assigned or visitors)
-    usual = [1] * n_variants if outcomes.doubt is None else assigned  # else it has no one plan
-    planned = np.asarray(usual if split is None else _shares(split), dtype=np.float64)
-    if len(planned) != n_variants or not (planned > 0).all() or not np.isfinite(planned).all():
-        raise BadParameter(
-            f"the planned split needs a share above 0 for each of the {n_variants} variants "
-            f"({', '.join(outcomes.names)}), got {':'.join(f'{share:g}' for share in planned)}"
-        )
+    planned = _planned_split(outcomes, assigned, split)
     if days is not None and days < 1:
         raise BadParameter(f"days must be at least 1, got {days}")
     days = days or outcomes.days
     level = 1 - alpha
     sign = -1 if outcomes.goal == "min" else 1
-    first, second, *_ = ranked = sorted(range(n_variants), key=lambda k: -sign * groups[k].mean)
-    pairs = [outcomes.pair(k, first) if sign > 0 else outcomes.pair(first, k) for k in range(n_variants)]
+    ranked = sorted(range(n_variants), key=lambda k: -sign * groups[k].mean)
+    first, second = ranked[:2]
+    # Each pair has the lower mean first, so that the lead is a positive difference for either goal.
+    if sign > 0:
+        pairs = [outcomes.pair(k, first) for k in range(n_variants)]
+    else:
+        pairs = [outcomes.pair(first, k) for k in range(n_variants)]
     leads = [difference(*pair, level, n_variants) for pair in pairs]
-    chance, risk = best_of(_as_sure(groups, (groups[first], groups[second]), pairs[second], sign))
+    chance, risk = best_of(_for_ranking(groups, (groups[first], groups[second]), pairs[second], sign))
     variants = []
     for k, group in enumerate(groups):
         low, high = interval(group, level)
         if outcomes.unit is None:
             low, high = max(low, 0.0), min(high, 1.0)
-        lead = leads[k] if k != first else Difference(0.0, 0.0, 0.0, math.nan)
+        lead = Difference(0.0, 0.0, 0.0, math.nan)
+        p = None
+        if k != first:
+            lead = leads[k]
+            p = lead.p
         variants.append(
             Variant(
                 name=outcomes.names[k],
@@ -154,7 +158,7 @@ def judge(
                 lead=lead.difference,
                 lead_low=lead.low,
                 lead_high=lead.high,
-                p=None if k == first else lead.p,
+                p=p,
                 chance=float(chance[k]),
                 risk=float(risk[k]),
             )
@@ -163,6 +167,9 @@ def judge(
     more = None
     if rivals and not math.isnan(leads[rivals[0]].p):
         more = _more_visitors(groups, pairs[rivals[0]], alpha)
+    more_days = None
+    if more and days:
+        more_days = math.ceil(more * days / sum(visitors))
     return Verdict(
         winner=None if rivals else outcomes.names[first],
         leader=outcomes.names[first],
@@ -171,7 +178,7 @@ def judge(
         alpha=alpha,
         days=days,
         more_visitors=more,
-        more_days=math.ceil(more * days / sum(visitors)) if more and days else None,
+        more_days=more_days,
         split=tuple((planned / planned.sum()).tolist()),
         split_p=split_p(assigned, planned.tolist()),
         doubt=outcomes.doubt,
@@ -183,15 +190,37 @@ def judge(
     )
 
 
-def _as_sure(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
-    """Groups of which the highest is the best, and whose errors give the best two the error of their test."""
+def _planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str | Sequence[float] | None) -> FloatArray:
+    """Return the planned share of each variant, up to a factor."""
+    n_variants = len(outcomes.groups)
+    shares: Sequence[float]
+    if split is not None:
+        shares = _shares(split)
+    elif outcomes.doubt is None:
+        shares = [1] * n_variants
+    else:  # the split changed, so there is no single plan to test it against
+        shares = assigned
+    planned = np.asarray(shares, dtype=np.float64)
+    if len(planned) != n_variants or not (planned > 0).all() or not np.isfinite(planned).all():
+        raise BadParameter(
+            f"the planned split needs a share above 0 for each of the {n_variants} variants "
+            f"({', '.join(outcomes.names)}), got {':'.join(f'{share:g}' for share in planned)}"
+        )
+    return planned
+
+
+def _for_ranking(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
+    """Prepare groups for `best_of`: higher means are better, and the best two have the standard error of their test."""
     factor = error_of(tested) / error_of(best) if error_of(best) > 0 else 1.0
-    return [
-        replace(group, mean=group.mean if sign > 0 else 1 - group.mean)
-        if group.sd is None
-        else Group(group.n, sign * group.mean, factor * group.sd)
-        for group in groups
-    ]
+    prepared = []
+    for group in groups:
+        if group.sd is not None:
+            prepared.append(Group(group.n, sign * group.mean, factor * group.sd))
+        elif sign > 0:
+            prepared.append(group)
+        else:
+            prepared.append(replace(group, mean=1 - group.mean))
+    return prepared
 
 
 def _shares(split: str | Sequence[float]) -> Sequence[float]:

@@ -23,27 +23,28 @@ _MOST_DAYS = 10**9
 
 def _at_the_end(plan: Plan, alpha: float) -> FloatArray:
     """One look, on the last day."""
-    return _on(np.array([plan.days]), plan, group_sequential(np.ones(1), alpha))
+    return _daily_boundary(np.array([plan.days]), plan, group_sequential(np.ones(1), alpha))
 
 
 def _every_week(plan: Plan, alpha: float) -> FloatArray:
     """A look about every 7 days."""
     looks = max(1, round(plan.days / 7))
     days = np.round(np.arange(1, looks + 1) * plan.days / looks).astype(int)
-    return _on(days, plan, group_sequential(days / plan.days, alpha))
+    return _daily_boundary(days, plan, group_sequential(days / plan.days, alpha))
 
 
 def _every_night(plan: Plan, alpha: float) -> FloatArray:
+    """A look every day, with an always-valid boundary."""
     return always_valid(np.arange(1, plan.days + 1) / plan.days, alpha)
 
 
 def _until_significant(plan: Plan, alpha: float) -> FloatArray:
-    """What many people do: a test for one look, read every night until it is significant."""
+    """Uncorrected peeking: the test for one look, read every night until it is significant."""
     return np.full(plan.days, group_sequential(np.ones(1), alpha)[0])
 
 
-def _on(days: Any, plan: Plan, least: FloatArray) -> FloatArray:
-    """What ``|z|`` must reach on each day of the plan: ``least`` on these days, and infinity on the others."""
+def _daily_boundary(days: Any, plan: Plan, least: FloatArray) -> FloatArray:
+    """Return the critical ``|z|`` of each day of the plan: ``least`` on these days, and infinity on the others."""
     limits = np.full(plan.days, np.inf)
     limits[days - 1] = least
     return limits

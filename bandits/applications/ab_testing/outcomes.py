@@ -27,7 +27,7 @@ class Outcomes:
         names: Names of the variants.
         groups: For each, its visitors and their mean: the share who converted, or what one brought. The spread is NaN
             where totals do not show it.
-        unit: What visitors brought, such as "revenue"; None where they converted or not.
+        unit: Name of the amount, such as "revenue"; None where they converted or not.
         days: How long the test has run; None where the table does not say it.
         doubt: Why the variants cannot simply be compared, a sentence; None if they can.
         remarks: What was assumed and what is odd about the table, a sentence each.
@@ -77,8 +77,13 @@ def outcomes_of(design: Design) -> Outcomes:
     outcome = rows.columns[rows.outcome]
     found = {pair: compare(sample, *pair) for pair in combinations(range(n_variants), 2)}
     groups = _groups(sample, found)
-    assigned = np.bincount(sample.variant, design.assigned).round()
-    notes = [rows.read(), *rows.notes, *_revenue(design)]
+    pairs = {}
+    for (i, j), comparison in found.items():
+        pairs[i, j] = comparison.test if comparison else (groups[i], groups[j])
+    assigned = None
+    if design.unit and design.unit.is_nested:
+        assigned = tuple(map(int, np.bincount(sample.variant, design.assigned).round()))
+    notes = [rows.read(), *rows.notes, *_revenue_remark(design)]
     return Outcomes(
         names=sample.names,
         groups=groups,
@@ -87,8 +92,8 @@ def outcomes_of(design: Design) -> Outcomes:
         doubt=design.drift,
         remarks=tuple(dict.fromkeys([*rows.table.remarks, *notes])),
         goal=design.goal,
-        pairs={(i, j): one.test if one else (groups[i], groups[j]) for (i, j), one in found.items()},
-        assigned=tuple(map(int, assigned)) if design.unit and design.unit.is_nested else None,
+        pairs=pairs,
+        assigned=assigned,
         design=design.as_dict(),
         warnings=warnings_about(design),
     )
@@ -118,8 +123,8 @@ def _groups(sample: Sample, found: Mapping[tuple[int, int], Comparison | None]) 
     return tuple(groups)
 
 
-def _revenue(design: Design) -> list[str]:
-    """What visitors brought on average, where the test is about conversions."""
+def _revenue_remark(design: Design) -> list[str]:
+    """Return a remark with the revenue per visitor, if the test is about conversions."""
     rows = replace(design.rows, notes=[], used=[])
     sample = design.sample
     if rows.outcome != "conversions" or sample.within is not None or "revenue" not in rows.columns:
@@ -130,8 +135,9 @@ def _revenue(design: Design) -> list[str]:
         means = np.bincount(sample.variant, rows.numbers("revenue", empty_is_0=True)) / visitors
     except BadParameter:  # it is not needed
         return []
-    has_spread = not rows.are_totals or "squares" in rows.columns
-    rest = f"--columns revenue={name} judges by it" if has_spread else "totals do not show whether that is chance"
+    rest = f"--columns revenue={name} judges by it"
+    if rows.are_totals and "squares" not in rows.columns:  # the variance is unknown
+        rest = "totals do not show whether that is chance"
     form = ",.0f" if np.abs(means).min() >= 1000 else ".4g"
     amounts = ", ".join(f"{mean:{form}} with {variant}" for variant, mean in zip(sample.names, means, strict=True))
     return [f"{name} per visitor: {amounts}; {rest}"]

@@ -20,6 +20,9 @@ def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
     now = plan.rates[0]
     alpha = plan.alpha / (len(plan.rates) - 1)
     other = max(plan.rates) if max(plan.rates) > now else min(plan.rates)
+    methods = []
+    if plan != equal:
+        methods = compare_methods(plan, replications, seed)
     return {
         "rates": list(plan.rates),
         "visitors": plan.visitors,
@@ -27,7 +30,7 @@ def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
         "replications": replications,
         "days_for_power_80": days_needed(plan, now, other, alpha),
         "power_80_between": [now, other],
-        "methods": list(map(asdict, compare_methods(plan, replications, seed))) if plan != equal else [],
+        "methods": list(map(asdict, methods)),
         "no_difference": list(map(asdict, compare_methods(equal, replications, seed))),
     }
 
@@ -47,8 +50,9 @@ def forecast_parts(forecast: Mapping[str, Any]) -> Parts:
         test = by_name["A/B test"]
         bandit = by_name["Thompson sampling"]
         saved = test["lost"] - bandit["lost"]
+        verb = "saves" if saved >= 0 else "loses"
         yield (
-            f"Thompson sampling {'saves' if saved >= 0 else 'loses'} {count(round(abs(saved)), 'conversion')} compared "
+            f"Thompson sampling {verb} {count(round(abs(saved)), 'conversion')} compared "
             f"with an A/B test. It ships the best variant in {100 * bandit['right']:.0f} % of the cases (A/B test: "
             f"{100 * test['right']:.0f} %), and its power is {100 * bandit['found']:.0f} % (A/B test: "
             f"{100 * test['found']:.0f} %)."

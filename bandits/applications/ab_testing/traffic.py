@@ -72,11 +72,11 @@ class Plan:
 
     def share_known(self, days: int) -> float:
         """Share of the conversions of so many days that is known after the last of them."""
-        on_its_way = self.late / (1 + self.late)  # of those that were not known the night before
-        return 1 - on_its_way * (1 - on_its_way**days) / ((1 - on_its_way) * days)
+        pending = self.late / (1 + self.late)  # of those that were not known the night before
+        return 1 - pending * (1 - pending**days) / ((1 - pending) * days)
 
     def without_difference(self) -> Plan:
-        """The same page if all variants convert like the first."""
+        """Return the plan under the null hypothesis: all variants convert like the first."""
         return replace(self, rates=self.rates[:1] * len(self.rates))
 
 
@@ -135,18 +135,18 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
     streams = Streams(seed, replications)
     rates = np.array(plan.rates)[:, None]
     shape = (len(rates), replications)
-    seen, known, on_its_way = (np.zeros(shape, dtype=np.int64) for _ in range(3))
+    seen, known, pending = (np.zeros(shape, dtype=np.int64) for _ in range(3))
     lost = np.zeros(replications)
     share = split(known, seen)[0]
     history = []
     for day, factor in enumerate(plan.season(), start=1):
-        today = _spread(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
+        today = _multinomial(streams.agent.uniforms(day, len(rates) - 1), plan.visitors, share)
         seen += today
-        on_its_way += binomials(streams.reward.uniforms(day, len(rates)), today, factor * rates)
-        arrived = on_its_way
+        pending += binomials(streams.reward.uniforms(day, len(rates)), today, factor * rates)
+        arrived = pending
         if plan.late:
-            arrived = binomials(streams.delay.uniforms(day, len(rates)), on_its_way, 1 / (1 + plan.late))
-        known, on_its_way = known + arrived, on_its_way - arrived
+            arrived = binomials(streams.delay.uniforms(day, len(rates)), pending, 1 / (1 + plan.late))
+        known, pending = known + arrived, pending - arrived
         lost = lost + (factor * (rates.max() - rates) * today).sum(axis=0)
         share, leader = split(known, seen)
         z = np.abs(z_scores(known, seen)).max(axis=0)
@@ -154,13 +154,14 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
     return History(*(np.array(column) for column in zip(*history, strict=True)))
 
 
-def _spread(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
-    """A multinomial number: visitors of each variant, shape (K, B)."""
+def _multinomial(uniforms: FloatArray, visitors: int, share: FloatArray) -> IntArray:
+    """Draw the visitors of each variant from a multinomial distribution, shape (K, B)."""
     today = np.zeros(share.shape, dtype=np.int64)
     left = np.full(share.shape[1], visitors)
     rest = np.ones(share.shape[1])
     for k, uniform in enumerate(uniforms):
         today[k] = binomials(uniform[None], left, np.minimum(share[k] / np.maximum(rest, 1e-300), 1.0))[0]
-        left, rest = left - today[k], rest - share[k]
+        left = left - today[k]
+        rest = rest - share[k]
     today[-1] = left
     return today

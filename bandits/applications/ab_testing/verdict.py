@@ -52,12 +52,12 @@ class Verdict:
         winner: The variant that is significantly better than every other one; None if there is none.
         leader: The variant with the best mean.
         variants: All, in the order of the table.
-        unit: What visitors brought, such as "revenue"; None if they converted or not.
+        unit: Name of the amount, such as "revenue"; None if they converted or not.
         alpha: Significance level: the accepted probability that a winner is named though variants are equal.
         days: How long the test has run; None if that is not known.
         more_visitors: How many more visitors it takes to decide, with a power of 80 %, if the leader is as far ahead as
             it looks. None if it is decided, or if no variant is ahead.
-        more_days: The same in days, at this traffic.
+        more_days: Days that these visitors take, at this traffic.
         split: Planned shares of the visitors.
         split_p: P-value of the chi-squared test for sample ratio mismatch.
         doubt: Why totals of the variants cannot be compared, such as a split that changed during the test, or None.
@@ -102,59 +102,84 @@ class Verdict:
     def parts(self) -> Parts:
         """The design, the verdict in words, the numbers behind it, and how the table was read."""
         remarks = [f"{line[0].upper()}{line[1:]}." for line in self.remarks]
-        return [*([self.design["words"]] if self.design else []), *_in_words(self), _table(self), *remarks]
+        lines = _in_words(self)
+        if self.design:
+            lines.insert(0, self.design["words"])
+        return [*lines, _table(self), *remarks]
 
 
 def _table(verdict: Verdict) -> TextTable:
-    mean = (_harm(verdict) or "converted") if verdict.unit is None else f"{verdict.unit}\nper visitor"
     level = f"{100 * (1 - verdict.alpha):g} % interval"
-    ahead = f"{verdict.leader} ahead by{', in points' if verdict.unit is None else ''}\n({level})"
+    if verdict.unit is None:
+        mean = _harmful_outcome(verdict) or "converted"
+        ahead = f"{verdict.leader} ahead by, in points\n({level})"
+    else:
+        mean = f"{verdict.unit}\nper visitor"
+        ahead = f"{verdict.leader} ahead by\n({level})"
     rows = verdict.variants
     columns = {
         "variant": [row.name for row in rows],
         "visitors": [f"{row.visitors:,}" for row in rows],
         mean: [_mean_text(verdict, row) for row in rows],
         level: [_range_text(verdict, row) for row in rows],
-        ahead: ["" if row.p is None else _lead_text(verdict, row) for row in rows],
-        "p": ["" if row.p is None else p_text(row.p).removeprefix("p = ").removeprefix("p ") for row in rows],
+        ahead: [_lead_text(verdict, row) for row in rows],
+        "p": [_p_cell(row) for row in rows],
         "chance to\nbe the best": [_chance_text(row.chance) for row in rows],
         "risk per\n1,000 visitors": [_risk_text(row) for row in rows],
     }
-    visitors = count(sum(variant.visitors for variant in verdict.variants), "visitor")
-    return TextTable.of(visitors if verdict.days is None else f"{visitors} in {count(verdict.days, 'day')}", columns)
+    title = count(sum(variant.visitors for variant in verdict.variants), "visitor")
+    if verdict.days is not None:
+        title += f" in {count(verdict.days, 'day')}"
+    return TextTable.of(title, columns)
+
+
+def _p_cell(variant: Variant) -> str:
+    """Format the p-value for a table; the leader has none."""
+    if variant.p is None:
+        return ""
+    return p_text(variant.p).removeprefix("p = ").removeprefix("p ")
 
 
 def _in_words(verdict: Verdict) -> list[str]:
-    """Who won and how sure that is, what it brings or risks, and how long it takes to decide: a line each."""
-    lines = [] if verdict.split_as_planned else [_split_line(verdict)]
+    """Return the verdict as lines: the winner and its p-value, the gain or the risk, and the sample size needed."""
+    lines = []
+    if not verdict.split_as_planned:
+        lines.append(_split_line(verdict))
     lines += [f"{line}." for line in (verdict.doubt, *verdict.warnings) if line]
     sign = 1 if verdict.goal == "min" else -1
     best, *others = sorted(verdict.variants, key=lambda variant: (variant.name != verdict.leader, sign * variant.mean))
     if any(variant.p is not None and math.isnan(variant.p) for variant in others):
-        return [*lines, f"{best.name} leads: {_means(verdict, [best, *others])}.", _untested(verdict)]
+        return [*lines, f"{best.name} leads: {_means_phrase(verdict, [best, *others])}.", _why_untested(verdict)]
     if best.mean == others[-1].mean:
-        return [*lines, f"{_names([best, *others])} did equally well: {_means(verdict, [replace(best, name='each')])}."]
+        return [
+            *lines,
+            f"{_names([best, *others])} did equally well: {_means_phrase(verdict, [replace(best, name='each')])}.",
+        ]
     rivals = [variant for variant in others if (variant.p or 0.0) > verdict.alpha or variant.lead <= 0]
     beaten = [variant for variant in others if variant not in rivals]
     weakest = max((variant.p or 0.0 for variant in beaten), default=1.0)
     if not rivals:
-        lines.append(f"{best.name} won: {_means(verdict, [best, *others])} ({p_text(weakest)}).")
-        return [*lines, _gain_line(verdict, best, others[0]), *_steady_split(verdict)]
+        lines.append(f"{best.name} won: {_means_phrase(verdict, [best, *others])} ({p_text(weakest)}).")
+        return [*lines, _gain_line(verdict, best, others[0]), *_ramp_up_warning(verdict)]
     least = min(variant.p or 0.0 for variant in rivals)
-    more = " or more" * (len(rivals) > 1 and least < 0.99)
+    p = p_text(least)
+    if len(rivals) > 1 and least < 0.99:
+        p += " or more"
     tied = [best, *rivals]
-    lines.append(f"Not decided between {_names(tied)}: {_means(verdict, tied)} ({p_text(least)}{more}).")
+    lines.append(f"Not decided between {_names(tied)}: {_means_phrase(verdict, tied)} ({p}).")
     if beaten:
         lines.append(f"{best.name} is better than {_names(beaten)} ({p_text(weakest)}).")
     lines.append(
         f"{best.name} is the best with a probability of {_chance_text(best.chance)}. Showing it to everybody risks "
-        f"{_risk_text(best)} {_counted(verdict)} per 1,000 visitors."
+        f"{_risk_text(best)} {_unit_of_gains(verdict)} per 1,000 visitors."
     )
-    return lines if verdict.warnings else [*lines, *_patience(verdict, rivals[0])]
+    if not verdict.warnings:
+        lines += _sample_size_advice(verdict, rivals[0])
+    return lines
 
 
-def _untested(verdict: Verdict) -> str:
-    """Why there is no p-value."""
+def _why_untested(verdict: Verdict) -> str:
+    """Explain why there is no p-value."""
     if verdict.doubt and any(math.isnan(variant.low) for variant in verdict.variants) and verdict.unit is None:
         return "Variants that never ran side by side cannot be tested."
     if min(verdict.assigned, default=2) < 2:
@@ -165,7 +190,7 @@ def _untested(verdict: Verdict) -> str:
     )
 
 
-def _steady_split(verdict: Verdict) -> list[str]:
+def _ramp_up_warning(verdict: Verdict) -> list[str]:
     """The warning that an unequal split may be the mean of a ramp-up, which a table without periods cannot show."""
     if not verdict.design or verdict.design["period"] or verdict.doubt or verdict.design["paired"]:
         return []
@@ -176,14 +201,18 @@ def _steady_split(verdict: Verdict) -> list[str]:
     ]
 
 
-def _harm(verdict: Verdict) -> str | None:
+def _harmful_outcome(verdict: Verdict) -> str | None:
     """The name of an outcome of which less is better."""
     return str(verdict.design.get("outcome", "events")) if verdict.goal == "min" else None
 
 
-def _counted(verdict: Verdict) -> str:
-    """What gains and risks are measured in."""
-    return verdict.unit or (f"cases of {_harm(verdict)}" if _harm(verdict) else "conversions")
+def _unit_of_gains(verdict: Verdict) -> str:
+    """Return the unit of gains and risks, such as "conversions"."""
+    if verdict.unit:
+        return verdict.unit
+    if harm := _harmful_outcome(verdict):
+        return f"cases of {harm}"
+    return "conversions"
 
 
 def _names(variants: list[Variant]) -> str:
@@ -191,11 +220,11 @@ def _names(variants: list[Variant]) -> str:
     return some([variant.name for variant in variants], "and", "others")
 
 
-def _means(verdict: Verdict, variants: list[Variant]) -> str:
-    """What visitors did with each."""
+def _means_phrase(verdict: Verdict, variants: list[Variant]) -> str:
+    """Describe the means of some variants in a phrase."""
     means = [f"{_mean_text(verdict, variant)} with {variant.name}" for variant in variants[:MOST_NAMED]]
-    if verdict.unit is None and _harm(verdict):
-        means[0] = f"the rate of {_harm(verdict)} is {means[0]}"
+    if verdict.unit is None and _harmful_outcome(verdict):
+        means[0] = f"the rate of {_harmful_outcome(verdict)} is {means[0]}"
     elif verdict.unit is None:
         means[0] = means[0].replace(" with", " of the visitors converted with", 1)
     else:
@@ -204,20 +233,25 @@ def _means(verdict: Verdict, variants: list[Variant]) -> str:
 
 
 def _gain_line(verdict: Verdict, best: Variant, second: Variant) -> str:
-    """What the winner brings beside the next best."""
-    low, high = (
-        _rounded(1000 * end, 1000 * (second.lead_high - second.lead_low)) for end in (second.lead_low, second.lead_high)
-    )
-    more = "more" if verdict.goal == "max" else "less" if verdict.unit else "fewer"
+    """Describe the winner's gain over the runner-up, with its confidence interval."""
+    width = 1000 * (second.lead_high - second.lead_low)
+    low = _rounded(1000 * second.lead_low, width)
+    high = _rounded(1000 * second.lead_high, width)
+    if verdict.goal == "max":
+        more = "more"
+    elif verdict.unit:
+        more = "less"
+    else:
+        more = "fewer"
     return (
-        f"Showing {best.name} to everybody brings {low} to {high} {more} {_counted(verdict)} per 1,000 "
+        f"Showing {best.name} to everybody brings {low} to {high} {more} {_unit_of_gains(verdict)} per 1,000 "
         f"visitors than {second.name} ({100 * (1 - verdict.alpha):g} % interval). It is the best with a probability of "
         f"{_chance_text(best.chance)}."
     )
 
 
-def _patience(verdict: Verdict, rival: Variant) -> list[str]:
-    """How much longer the test takes."""
+def _sample_size_advice(verdict: Verdict, rival: Variant) -> list[str]:
+    """Say how many more visitors and days the test needs for a power of 80 %."""
     if verdict.more_visitors is None:
         return []
     visitors = f"{rounded_up(verdict.more_visitors):,} more visitors"
@@ -225,7 +259,7 @@ def _patience(verdict: Verdict, rival: Variant) -> list[str]:
     if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
         return [
             f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MOST_TIMES} times as "
-            "many visitors to see which is better. Then choose the one that you like."
+            "many visitors to see which is better. Choose between them on other grounds."
         ]
     time = f"{visitors} will show it (--days, the days so far, says how long that takes)"
     if days is not None:
@@ -260,7 +294,12 @@ def _usual_share(share: float) -> int:
 
 def _mean_text(verdict: Verdict, variant: Variant) -> str:
     """The mean of a variant: a percentage, or an amount."""
-    return _scaled(verdict, variant.mean, _width(verdict)) + " %" * (verdict.unit is None)
+    return _with_percent(verdict, _scaled(verdict, variant.mean, _width(verdict)))
+
+
+def _with_percent(verdict: Verdict, text: str) -> str:
+    """Add a percent sign if the outcome is a rate."""
+    return f"{text} %" if verdict.unit is None else text
 
 
 def _range_text(verdict: Verdict, variant: Variant) -> str:
@@ -268,11 +307,13 @@ def _range_text(verdict: Verdict, variant: Variant) -> str:
     if math.isnan(variant.low):
         return "?"
     low, high = (_scaled(verdict, value, _width(verdict)) for value in (variant.low, variant.high))
-    return f"{low} to {high}" + " %" * (verdict.unit is None)
+    return _with_percent(verdict, f"{low} to {high}")
 
 
 def _lead_text(verdict: Verdict, variant: Variant) -> str:
-    """How far the leader is ahead of a variant, with the interval."""
+    """Format the leader's lead over a variant, with its confidence interval."""
+    if variant.p is None:  # the leader itself
+        return ""
     lead, low, high = (
         _scaled(verdict, value, variant.lead_high - variant.lead_low)
         for value in (variant.lead, variant.lead_low, variant.lead_high)
@@ -299,20 +340,28 @@ def _rounded(value: float, width: float) -> str:
 
 
 def _risk_text(variant: Variant) -> str:
-    """What a variant loses on average for each 1,000 visitors."""
+    """Format the expected loss per 1,000 visitors of shipping a variant."""
     if math.isnan(variant.risk):
         return "?"
     risk = 1000 * variant.risk
-    return "under 0.1" if risk < 0.1 else f"{risk:,.{int(risk < 10)}f}"
+    if risk < 0.1:
+        return "under 0.1"
+    if risk < 10:
+        return f"{risk:.1f}"
+    return f"{risk:,.0f}"
 
 
 def _chance_text(chance: float) -> str:
     """A probability in percent."""
     if math.isnan(chance):
         return "?"
-    if chance > 0.999 or chance < 0.001:
-        return "over 99.9 %" if chance > 0.5 else "under 0.1 %"
-    return f"{100 * chance:.{0 if 0.01 <= chance <= 0.99 else 1}f} %"
+    if chance > 0.999:
+        return "over 99.9 %"
+    if chance < 0.001:
+        return "under 0.1 %"
+    if 0.01 <= chance <= 0.99:
+        return f"{100 * chance:.0f} %"
+    return f"{100 * chance:.1f} %"
 
 
 def p_text(p: float) -> str:

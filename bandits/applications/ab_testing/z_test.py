@@ -56,7 +56,7 @@ def visitors_needed(first: float, second: float, alpha: float = 0.05) -> float:
 
 
 def sample_size_factor(gap: float, error: float, tail: float) -> float:
-    """How many times as many visitors find a difference with a power of 80 %; infinite if there is none.
+    """Return the factor on the sample size that gives a power of 80 %; infinite if there is no difference.
 
     It must be ``z_tail + z_power`` standard errors, which shrink with the square root of the visitors.
     """
@@ -73,12 +73,12 @@ def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
     from scipy.optimize import brentq
 
     rule = np.polynomial.legendre.leggauss(200)
-    c = brentq(lambda c: _stays(c, looks, *rule) - (1 - alpha), 0.1, 10.0, xtol=1e-7)
+    c = brentq(lambda c: _probability_within(c, looks, *rule) - (1 - alpha), 0.1, 10.0, xtol=1e-7)
     limits = np.round(c / np.sqrt(looks), 5)  # so that every machine decides alike
     return np.asarray(limits, dtype=np.float64)
 
 
-def _stays(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
+def _probability_within(c: float, looks: FloatArray, nodes: FloatArray, weights: FloatArray) -> float:
     """Probability that a Brownian motion lies within [-c, c] at all of these times."""
     from scipy.stats import norm  # takes a second to import, and only plans need it
 

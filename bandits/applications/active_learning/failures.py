@@ -66,26 +66,33 @@ class FailureResult:
 
     @property
     def title(self) -> str:
-        """How many are wrong, and how many of these are of a kind."""
+        """The first line: the number of errors, and how many of them belong to a pattern."""
         if not self.checked:
             return "Nothing is checked yet."
         begin = f"{count(self.errors, 'error')} in {count(self.checked, 'checked answer')}"
         if not self.kinds:
             return f"{begin}. No group of them is larger than by chance."
         alike = sum(kind.errors for kind in self.kinds)
-        kinds = len(self.kinds)
         share = "All" if alike == self.errors else f"{alike:,}"
-        return f"{begin}. {share} of them are of {'one kind' if kinds == 1 else f'{kinds} kinds'}:"
+        if len(self.kinds) == 1:
+            return f"{begin}. {share} of them are of one kind:"
+        return f"{begin}. {share} of them are of {len(self.kinds)} kinds:"
 
     @property
     def remarks(self) -> list[str]:
-        """What stands below the table."""
-        lines = [f"Check next: rows {listed([str(row) for row in self.next], 'and')}."] if self.next else []
-        return lines if self.note is None else [*lines, self.note]
+        """The lines below the table: the rows to check next, and the note."""
+        lines = []
+        if self.next:
+            lines.append(f"Check next: rows {listed([str(row) for row in self.next], 'and')}.")
+        if self.note is not None:
+            lines.append(self.note)
+        return lines
 
     def parts(self) -> Parts:
         """The title, a table of the kinds, and the remarks."""
         kinds = self.kinds
+        if not kinds:
+            return [self.title, *self.remarks]
         columns = {
             "errors": [f"{kind.errors:,}" for kind in kinds],
             "of checked\nanswers there": [f"{kind.checked:,}" for kind in kinds],
@@ -94,10 +101,10 @@ class FailureResult:
             "such as": [shortened(kind.text or "", 60) for kind in kinds],
         }
         table = TextTable.of("", {head: cells for head, cells in columns.items() if any(cells)}, right=(0, 1))
-        return [self.title, *([table] if kinds else []), *self.remarks]
+        return [self.title, table, *self.remarks]
 
     def as_json(self) -> dict[str, Any]:
-        """All of it as plain data."""
+        """The result as plain data."""
         return asdict(self)
 
     def __str__(self) -> str:
@@ -169,13 +176,15 @@ def _kinds(guesses: Guesses, checked: IntArray) -> list[Kind]:
         if len(group) <= least:
             break
         nearby = np.unique(np.concatenate([group, links[group].indices]))
-        mistakes = Counter(guesses.mistakes[k] for k in checked[group]) if guesses.mistakes else Counter[str]()
+        mistake = None
+        if guesses.mistakes:
+            mistake = Counter(guesses.mistakes[k] for k in checked[group]).most_common(1)[0][0]
         shown = checked[typical(features, group)]
         kinds.append(
             Kind(
                 errors=len(group),
                 checked=len(nearby),
-                mistake=mistakes.most_common(1)[0][0] if mistakes else None,
+                mistake=mistake,
                 rows=tuple((shown + 1).tolist()),
                 text=None if guesses.texts is None else guesses.texts[shown[0]],
             )

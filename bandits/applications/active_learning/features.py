@@ -16,7 +16,7 @@ MOST_CATEGORIES = 20
 
 
 def text_columns(table: Table, names: Sequence[str]) -> list[str]:
-    """Those of the columns that hold words."""
+    """Select the columns that hold words."""
     return [name for name in names if is_words(table.column(name)) and not is_lists(table.column(name))]
 
 

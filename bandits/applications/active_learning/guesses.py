@@ -37,7 +37,7 @@ class Guesses:
 
     @property
     def checked(self) -> BoolArray:
-        """Which guesses somebody has checked, (K,)."""
+        """Mask of the predictions whose true label is known, (K,)."""
         return ~np.isnan(self.wrong)
 
 
@@ -74,7 +74,9 @@ def read_guesses(
         )
     others = table.others(label, guess, right)
     words = text_columns(table, others)
-    texts = [as_text(cell) for cell in _cells(table, words[0])] if words else None
+    texts = None
+    if words:
+        texts = [as_text(cell) for cell in _cells(table, words[0])]
     points, note = features_of(table, others, features)
     return Guesses(points, wrong, mistakes, texts, guesses, note)
 
@@ -85,13 +87,16 @@ def _comparable(table: Table, *names: str) -> list[list[Any]]:
     if any(table.is_empty(name) or table.find(name) not in table.labels for name in names):
         return columns
     if any(table.as_written(name).nunique() > table.column(name).nunique() for name in names):
-        return [[None if cell is None else as_text(cell) for cell in column] for column in columns]
-    return [[value if value == value else None for value in table.column(name).tolist()] for name in names]
+        return [_listed(table.as_written(name).map(as_text, na_action="ignore")) for name in names]
+    return [_listed(table.column(name)) for name in names]
 
 
 def _cells(table: Table, name: str) -> list[Any]:
     """A column, with None for an empty cell."""
     if table.is_empty(name):
         return [None] * len(table)
-    column = table.as_written(name)
+    return _listed(table.as_written(name))
+
+
+def _listed(column: Any) -> list[Any]:
     return [cell if filled else None for cell, filled in zip(column.tolist(), column.notna(), strict=True)]

@@ -18,7 +18,7 @@ SHUFFLES = 200
 
 
 def links_between(features: FloatArray, neighbours: int) -> Any:
-    """Which items are linked, as a sparse matrix (K, K).
+    """Build the mutual nearest-neighbour graph of the items, as a sparse adjacency matrix (K, K).
 
     Args:
         features: A row for each item, (K, n).
@@ -37,8 +37,8 @@ def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
     """Items of each group of errors, the largest group first.
 
     Args:
-        links: What `links_between` returns.
-        wrong: Which items are errors, (K,).
+        links: The graph of `links_between`.
+        wrong: Mask of the errors, (K,).
     """
     from scipy.sparse.csgraph import connected_components
 
@@ -57,7 +57,7 @@ def most_by_chance(links: Any, wrong: BoolArray) -> int:
 
 
 def typical(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
-    """Those items of a group that are closest to its middle."""
+    """Return the items of a group that are closest to its centroid."""
     points = features[group]
     away = ((points - points.mean(axis=0)) ** 2).sum(axis=1)
     items: IntArray = group[np.argsort(away, kind="stable")[:most]]

@@ -57,16 +57,20 @@ class Prediction:
     def lines(self) -> list[str]:
         """The result in words."""
         model = f"a polynomial of degree {self.degree} ({counted(self.terms, 'term')})"
-        lines = [f"{counted(self.known, 'row')} of {len(self.frame):,} {'is' if self.known == 1 else 'are'} measured."]
+        verb = "is" if self.known == 1 else "are"
+        lines = [f"{counted(self.known, 'row')} of {len(self.frame):,} {verb} measured."]
         if self.error is not None and self.spread is not None:
             lines.append(
-                f"Typically, {model} is off by {count_text(self.error)}. Labels differ by {count_text(self.spread)}."
+                f"The leave-one-out error of {model} is {count_text(self.error)}. The labels have a standard deviation "
+                f"of {count_text(self.spread)}."
             )
         elif not self.next:
             lines.append(f"That is too few for {model}: choose a larger count.")
         if self.next:
             lines.append(f"Measure next: rows {listed([str(row) for row in self.next], 'and')}.")
-        return lines if self.note is None else [*lines, self.note]
+        if self.note is not None:
+            lines.append(self.note)
+        return lines
 
     def __str__(self) -> str:
         return "\n".join(self.lines)
@@ -118,10 +122,13 @@ def predict(
         (10, 2500)
     """
     table = read_table(data, decimal=decimal)
-    labels = np.full(len(table), np.nan) if label is None else table.numbers(label, "labels", empty=np.nan)
+    labels = np.full(len(table), np.nan)
+    if label is not None:
+        labels = table.numbers(label, "labels", empty=np.nan)
     measured = ~np.isnan(labels)
     points, note = features_of(table, table.others(label), features, categories=True)
-    degree = _highest(points.shape[1], count) if degree is None else degree
+    if degree is None:
+        degree = _highest_degree(points.shape[1], count)
     if degree < 1 or comb(points.shape[1] + degree, degree) > count:
         least = int(np.ceil(SPARE * comb(points.shape[1] + max(degree, 1), max(degree, 1))))
         raise BadParameter(
@@ -130,35 +137,39 @@ def predict(
         )
     terms = polynomials(points, degree)
     chance = chances(leverages(terms), min(count, len(points)))
-    luck = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
-    chosen = pivotal(chance, tree_order(points), luck)
+    uniforms = Streams(0, 1).agent.uniforms(1, len(points))[:, 0]
+    chosen = pivotal(chance, tree_order(points), uniforms)
     # Rows that were measured unasked use up the budget, too. What is left of it goes to the rows of most leverage.
     budget_left = max(count - int(measured.sum()), 0)
     lacking = chosen[~measured[chosen]]
     lacking = lacking[np.argsort(-chance[lacking].round(12), kind="stable")][:budget_left]
-    predicted, off = _fitted(terms, chance, measured, labels[measured])
-    frame = table.frame if predicted is None else table.frame.assign(predicted=predicted)
+    predicted, error = _fitted(terms, chance, measured, labels[measured])
+    frame = table.frame
+    spread = None
+    if predicted is not None:
+        frame = frame.assign(predicted=predicted)
+        spread = float(labels[measured].std())
     return Prediction(
         known=int(measured.sum()),
         next=tuple(sorted((lacking + 1).tolist())),
         degree=degree,
         terms=terms.shape[1],
         predicted=predicted,
-        error=off,
-        spread=None if off is None else float(labels[measured].std()),
+        error=error,
+        spread=spread,
         frame=frame,
         note=note,
     )
 
 
-def _highest(numbers: int, count: int) -> int:
+def _highest_degree(numbers: int, count: int) -> int:
     """The highest degree for which there are labels to spare; 0 if there is none."""
     fitting = (degree for degree in range(HIGHEST, 0, -1) if SPARE * comb(numbers + degree, degree) <= count)
     return next(fitting, 0)
 
 
 def _fitted(terms: FloatArray, chance: FloatArray, measured: Any, labels: FloatArray) -> tuple[FloatArray | None, Any]:
-    """Predictions for all rows, and how far they are typically off; None for both with too few labels."""
+    """Fit by weighted least squares: predictions and leave-one-out error, or None for both with too few labels."""
     if labels.size <= terms.shape[1]:
         return None, None
     weight = 1 / chance[measured]

@@ -42,7 +42,9 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
             raise BadParameter(f"unknown column role '{role}': choose from {', '.join(USUAL)}")
     given = {role: name for role, name in named.items() if name not in (None, "none") and role != "stratum"}
     columns = {role: table.find(name) for role, name in given.items() if name}
-    closed = {"variant", *named, *(OUTCOMES[:3] if columns.keys() & set(OUTCOMES) else ())}
+    closed = {"variant", *named}  # roles that no usual name may fill
+    if columns.keys() & set(OUTCOMES):
+        closed.update(OUTCOMES[:3])  # they would be judged in place of the outcome that was named
     by_key = _by_key(unused(table, columns))
     for role in USUAL.keys() - closed:
         if usual := next((by_key[key] for key in USUAL[role].split() if key in by_key), None):
@@ -77,13 +79,18 @@ def _holds_lists(column: Any) -> bool:
 
 
 def variant_evidence(table: Table, name: str) -> int | None:
-    """How much a column's name and entries say that it is the variant; None if it cannot be."""
+    """Score the evidence, from name and entries, that a column is the variant; None if it cannot be."""
     column = table.frame[name]
     usual = USUAL["variant"].split()
     evidence = 0
     if key_of(name) in usual:
         rank = usual.index(key_of(name))
-        evidence = CERTAIN if rank < usual.index("group") else LIKELY if rank < usual.index("experience") else POSSIBLE
+        if rank < usual.index("group"):
+            evidence = CERTAIN
+        elif rank < usual.index("experience"):
+            evidence = LIKELY
+        else:
+            evidence = POSSIBLE
     elif names.ASSIGNMENT.search(phrase(name)):
         evidence = POSSIBLE
     labels = (table.as_written(name) if evidence else column).dropna().unique()
@@ -91,11 +98,14 @@ def variant_evidence(table: Table, name: str) -> int | None:
         return evidence if evidence == CERTAIN else None
     if is_number(column) or is_yes_no(column):
         is_code = len(labels) <= MOST_CODES and 2 * len(labels) <= len(column) and not names.is_outcome(name)
-        return evidence or (0 if is_code else None)
+        return evidence if evidence or is_code else None
     if not evidence and (names.is_outcome(name) or numbers_in(map(str, labels)) or holds_times(table, name)):
         return None  # such as 1.250, which can mean two things
-    evidence += bool(names.SEVERAL_TESTS.fullmatch(phrase(name))) and names.are_variants(labels)
-    return evidence + LIKELY * names.are_variants(labels)
+    if names.are_variants(labels):
+        evidence += LIKELY
+        if names.SEVERAL_TESTS.fullmatch(phrase(name)):  # a column "experiment" that holds A and B
+            evidence += POSSIBLE
+    return evidence
 
 
 def _variant(table: Table, rest: list[str], reading: Reading) -> str:
@@ -122,7 +132,7 @@ def _variant(table: Table, rest: list[str], reading: Reading) -> str:
         are_alike = len({is_yes_no(frame[name]) for name in wide}) == 1 and sizes.max() <= 100 * sizes.min()
         if are_alike and set(ranked) <= set(wide) and len(wide) <= MOST_CODES:
             answers.append(reading.naming(variant="+".join(wide)))
-    raise _which(table, "says which variant a visitor saw", ranked, reading, answers)
+    raise _ask_which(table, "says which variant a visitor saw", ranked, reading, answers)
 
 
 def _find_summaries(table: Table, columns: dict[str, str], closed: set[str]) -> None:
@@ -154,25 +164,34 @@ def _outcome(table: Table, columns: Mapping[str, str], reading: Reading) -> dict
     elif columns.keys() & set(OUTCOMES) and not is_vague:
         return {}
     else:
-        amounts = _amounts(table, [*rest, columns["revenue"]] if is_vague else rest)
-        candidates = flags + amounts * per_visitor
+        amounts = _amounts(table, rest)
+        if is_vague:
+            amounts += _amounts(table, [columns["revenue"]])
+        candidates = flags + amounts if per_visitor else flags
         results = [name for name in flags + amounts if names.is_outcome(name)]
-        results = [name for name in results if len(results) > 1 or not names.EARLIER.search(phrase(name))]
-        if len(results) == 1 and results[0] in flags and not (amounts and _in_one_variant(frame, columns, results[0])):
-            candidates = results
-        what = what if amounts and per_visitor else "says who converted"
+        if len(results) == 1 and results[0] in flags:
+            may_be_covariate = names.EARLIER.search(phrase(results[0]))
+            may_be_treatment = amounts and _in_one_variant(frame, columns, results[0])
+            if not may_be_covariate and not may_be_treatment:
+                candidates = results
+        if not (amounts and per_visitor):
+            what = "says who converted"
     roles = [("conversions" if name in goals + flags else "revenue", name) for name in candidates]
     if len(roles) == 1:
         return dict(roles)
     example = next(iter(_amounts(table, rest)), "NAME")
-    open_roles = [(role, example) for role in ("conversions", "revenue", "mean")[: 3 - per_visitor]]
-    if example != "NAME" and (frame[example] % 1 > 0).any():  # fractions count nobody
-        open_roles = open_roles[:0:-1]
+    open_roles = ["conversions", "revenue"] if per_visitor else ["conversions", "revenue", "mean"]
+    if example != "NAME" and (frame[example] % 1 > 0).any():  # fractions are no counts
+        open_roles = [role for role in reversed(open_roles) if role != "conversions"]
         what = "is the metric of the test"
-    raise _which(table, what, candidates, reading, [reading.naming(**dict([role])) for role in roles or open_roles])
+    roles = roles or [(role, example) for role in open_roles]
+    raise _ask_which(table, what, candidates, reading, [reading.naming(**{role: name}) for role, name in roles])
 
 
-def _which(table: Table, what: str, candidates: list[str], reading: Reading, answers: list[Reading]) -> BadParameter:
+def _ask_which(
+    table: Table, what: str, candidates: list[str], reading: Reading, answers: list[Reading]
+) -> BadParameter:
+    """Build the question that asks which column has a role."""
     listed = ", ".join((candidates or list(table.frame.columns))[:10])
     return reading.question(table.name, f"cannot tell which column {what} (candidates: {listed})", answers)
 

@@ -24,7 +24,7 @@ from .units import Unit, describe, find_unit, join_visits, row_as_unit, rows_are
 
 @dataclass(frozen=True)
 class Design:
-    """What the rows of a table are.
+    """The design of an experiment, as its table shows it: outcome, unit of randomisation, periods and strata.
 
     Attributes:
         rows: The rows that count, with the roles of their columns, notes and doubts.
@@ -60,16 +60,30 @@ class Design:
 
     def __str__(self) -> str:
         rows = self.rows
-        outcome = self.rows.columns[self.rows.outcome]
-        direction = f"{'less' if self.goal == 'min' else 'more'} is better"
-        if rows.reading.goal is None and not is_surely_a_gain(rows):
-            direction = "more is taken to be better (else add --goal min)"
-        unit = f"each of '{rows.columns['visitors']}'" if rows.are_totals else "a row"
-        unit = describe(self.unit) if self.unit else f"'{rows.columns['user']}'" if "user" in rows.columns else unit
-        period = f"period '{self.period.column}'" if self.period else "no period"
-        within = f"; compared within {listed([repr(name) for name in self.strata], 'and')}" if self.strata else ""
         variant = rows.columns["variant"]
-        return f"Design: variant '{variant}'; outcome '{outcome}', {direction}; unit {unit}; {period}{within}."
+        outcome = rows.columns[rows.outcome]
+        parts = [f"variant '{variant}'", f"outcome '{outcome}', {self._direction_text()}", f"unit {self._unit_text()}"]
+        parts.append(f"period '{self.period.column}'" if self.period else "no period")
+        if self.strata:
+            parts.append(f"compared within {listed([repr(name) for name in self.strata], 'and')}")
+        return f"Design: {'; '.join(parts)}."
+
+    def _direction_text(self) -> str:
+        if self.goal == "min":
+            return "less is better"
+        if self.rows.reading.goal is None and not is_surely_a_gain(self.rows):
+            return "more is taken to be better (else add --goal min)"
+        return "more is better"
+
+    def _unit_text(self) -> str:
+        columns = self.rows.columns
+        if self.unit:
+            return describe(self.unit)
+        if "user" in columns:
+            return f"'{columns['user']}'"
+        if self.rows.are_totals:
+            return f"each of '{columns['visitors']}'"
+        return "a row"
 
     @property
     def drift(self) -> str | None:
@@ -82,7 +96,8 @@ class Design:
             return None
         seen = self.sample.seen[:, self.sample.seen.any(axis=0)]
         by_day = self.period is not None and self.strata == (self.period.column,) and self.period.days is not None
-        part = "day" if by_day else f"entry of {listed([repr(name) for name in self.strata], 'and')}"
+        columns = listed([repr(name) for name in self.strata], "and")
+        part = "day" if by_day else f"entry of {columns}"
         if (seen > 0).sum(axis=0).max() < 2:
             return (
                 f"No {part} had visitors of several variants, so a difference may be one between these. Show all "
@@ -100,7 +115,7 @@ class Design:
 
 
 def find_design(table: Table, reading: Reading) -> Design:
-    """Find out what a row is.
+    """Find the design of a table of results.
 
     Raises:
         BadParameter: The table does not say it, or it can mean two things.
@@ -127,17 +142,19 @@ def design_of(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) 
     if unit is None and rows.are_totals and (by_row := row_as_unit(rows, sample)) and rows_are_drawn(rows, sample):
         assigned = _assigned(sample, by_row)  # if rows are users, chance changes the split more than visitors suggest
     strata = find_strata(rows, sample, period, assigned, unit) if stratify else {}
-    levels = [*strata.values(), *([unit.number] if unit and unit.is_stratum else [])]
+    levels = list(strata.values())
+    if unit and unit.is_stratum:
+        levels.append(unit.number)
     sample = replace(sample, stratum=combined(levels))
     if unit is None and rows.are_totals:
         unit = unit_of_totals(rows, sample, (period.column, period.number) if period else None)
-    return Design(
-        rows, replace(sample, unit=unit.number if unit else None), goal, unit, period, tuple(strata), assigned
-    )
+    if unit is not None:
+        sample = replace(sample, unit=unit.number)
+    return Design(rows, sample, goal, unit, period, tuple(strata), assigned)
 
 
 def _assigned(sample: Sample, unit: Unit | None) -> FloatArray:
-    """How many units of randomisation each row stands for: a unit counts once in each variant that it has."""
+    """Count the units of randomisation that each row stands for: a unit counts once in each of its variants."""
     if unit is None or not (unit.is_nested or (sample.size == 1).all()):
         return sample.size
     return np.asarray(1 / crossed(unit.number, sample.variant)[sample.variant, unit.number])
@@ -155,7 +172,8 @@ def _rows(table: Table, reading: Reading) -> Rows:
         if turned is not table and "value" in turned.frame.columns:
             named = {"revenue": "value", "visitors": None} | named
         table = turned
-    table = table if "visitors" in named else with_visitors(table)
+    if "visitors" not in named:
+        table = with_visitors(table)
     return labelled_rows(table, find_columns(table, named), reading)
 
 

@@ -63,12 +63,14 @@ class Sample:
 
     @cached_property
     def means(self) -> FloatArray:
-        """Their means, (K, S); 0 where there are none."""
+        """Mean outcome of each variant in each stratum, (K, S); 0 where it has no visitors."""
         return crossed(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
 
     def scatter(self, mean: FloatArray) -> FloatArray:
         """For each row, the sum of its visitors' squared distances from a mean (n,)."""
-        within = self.total * (1 - self.total / np.maximum(self.size, 1)) if self.within is None else self.within
+        within = self.within
+        if within is None:  # for yes and no, the total determines it
+            within = self.total * (1 - self.total / np.maximum(self.size, 1))
         return np.asarray(np.maximum(within, 0) + (self.total - self.size * mean) ** 2 / np.maximum(self.size, 1))
 
     @cached_property
@@ -76,10 +78,10 @@ class Sample:
         """Each variant as if its visitors were independent and alike."""
         n = np.bincount(self.variant, self.size)
         mean = np.bincount(self.variant, self.total) / n
+        if self.within is None:
+            return tuple(Group(int(n[k]), float(mean[k]), None) for k in range(len(n)))
         sd = np.sqrt(np.bincount(self.variant, self.scatter(mean[self.variant])) / np.maximum(n - 1, 1))
-        return tuple(
-            Group(int(n[k]), float(mean[k]), None if self.within is None else float(sd[k])) for k in range(len(n))
-        )
+        return tuple(Group(int(n[k]), float(mean[k]), float(sd[k])) for k in range(len(n)))
 
 
 @dataclass(frozen=True)
@@ -107,7 +109,7 @@ def compare(sample: Sample, first: int, second: int) -> Comparison | None:
     both = [first, second]
     groups = (sample.groups[first], sample.groups[second])
     if sample.unit is None and sample.stratum is None:
-        return Comparison(groups, groups if sample.within is None else _guarded(groups, _skew(sample, both)))
+        return _compare_independent(sample, both, groups)
     shared = (sample.seen[both] > 0).all(axis=0)
     if not shared.any():
         return None
@@ -119,9 +121,15 @@ def compare(sample: Sample, first: int, second: int) -> Comparison | None:
     if sample.stratum is not None and variance.sum() > 0:  # a variant may be rare just where outcomes vary most
         variance *= max(1.0, _pooled(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
     if sample.unit is not None:
-        return _by_units(sample, sample.unit, both, weight, mean, variance)
-    sides = _pair(n, mean, variance)
-    return Comparison(sides, sides if sample.within is None else _guarded(sides, _skew(sample, both)))
+        return _compare_clustered(sample, sample.unit, both, weight, mean, variance)
+    return _compare_independent(sample, both, _pair(n, mean, variance))
+
+
+def _compare_independent(sample: Sample, both: list[int], sides: Pair) -> Comparison:
+    """Compare two variants whose visitors are independent. The test of amounts allows for their skewness."""
+    if sample.within is None:
+        return Comparison(sides, sides)
+    return Comparison(sides, _skew_adjusted(sides, _skew(sample, both)))
 
 
 def _pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
@@ -137,7 +145,7 @@ def _pooled(sample: Sample, both: list[int]) -> FloatArray:
     return np.asarray(crossed(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n)
 
 
-def _by_units(
+def _compare_clustered(
     sample: Sample, unit: IntArray, both: list[int], weight: FloatArray, mean: FloatArray, independent: FloatArray
 ) -> Comparison:
     """Compare two variants by the residuals of their units, from a model with an effect of each variant and stratum."""
@@ -158,16 +166,23 @@ def _by_units(
     sides = _pair(n, mean, np.fmax(variance, independent))
     if not (share > 0).all(axis=0).any():
         values = (residual * n[:, None])[share > 0]
-        return Comparison(sides, _guarded(sides, _skew_of(values)), _ratio(variance.sum(), independent.sum()))
+        return Comparison(
+            sides, _skew_adjusted(sides, _skew_of(values)), _dispersion(variance.sum(), independent.sum())
+        )
     paired = float(((residual[1] - residual[0]) ** 2 / (1 - share.mean(axis=0))).sum())
     test = _pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
     if sample.within is None and crossed(unit, k, sample.size)[both].max() == 1:
         test = _mcnemar(test, crossed(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
-    return Comparison(sides, test, _ratio(paired, independent.sum()))
+    return Comparison(sides, test, _dispersion(paired, independent.sum()))
 
 
-def _ratio(variance: float, independent: float) -> float:
-    return float(variance / independent) if independent > 0 else math.inf if math.isnan(independent) else 1.0
+def _dispersion(variance: float, independent: float) -> float:
+    """Divide a variance by that of independent visitors, which is NaN where totals do not show it."""
+    if independent > 0:
+        return float(variance / independent)
+    if math.isnan(independent):
+        return math.inf
+    return 1.0
 
 
 def _mcnemar(test: Pair, yes: FloatArray) -> Pair:
@@ -197,7 +212,7 @@ def _skew_of(residuals: FloatArray) -> float:
     return float((residuals**3).mean()) / variance**1.5 if variance > 0 else 0.0
 
 
-def _guarded(pair: Pair, skew: float) -> Pair:
+def _skew_adjusted(pair: Pair, skew: float) -> Pair:
     """Give the smaller group at least the pooled variance, if amounts are skewed and the groups differ in size.
 
     A small group that happens to lack the rare large amounts has a low mean and a low variance, and Welch's test then

@@ -24,7 +24,7 @@ MOST_NUMBERS = 100  # rows of a table whose first column names what is counted
 
 
 def upright(table: Table) -> Table:
-    """The same table with a column that names the variants, if they are columns; else as it is."""
+    """Turn a wide table, with columns for each variant, into a long one; any other table is returned as it is."""
     import pandas as pd
 
     frame = table.frame
@@ -40,7 +40,7 @@ def upright(table: Table) -> Table:
     parts: dict[str, dict[str, Any]] = {}
     taken = []
     for column in frame.columns:
-        if name := _name_of(str(column)):
+        if name := _measure_and_variant(str(column)):
             parts.setdefault(name[1], {})[name[0]] = frame[column]
             taken.append(column)
     parts = {variant: part for variant, part in parts.items() if _count_visitors(list(part))}
@@ -63,12 +63,16 @@ def with_visitors(table: Table) -> Table:
     """A contingency table, with columns such as "click" and "no click", as visitors and conversions."""
     frame = table.frame
     counts = [name for name in frame.columns if frame[name].dtype.kind in "iu" and not is_yes_no(frame[name])]
-    coded = {phrase(name): name for name in counts} if table.named else {}  # as pandas.crosstab writes them
-    yes: Any = next((coded[one] for zero, one in (("0", "1"), ("false", "true")) if coded.keys() == {zero, one}), None)
-    if (yes := yes or names.affirmed(counts)) is None:
+    yes: Any = names.affirmed(counts)
+    coded = {phrase(name): name for name in counts}
+    for zero, one in (("0", "1"), ("false", "true")):  # as pandas.crosstab names its columns
+        if table.named and coded.keys() == {zero, one}:
+            yes = coded[one]
+    if yes is None:
         return table
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
-    frame[yes if role_of(str(yes)) or names.is_outcome(str(yes)) else UNNAMED_OUTCOME] = table.frame[yes]
+    is_named = role_of(str(yes)) or names.is_outcome(str(yes))
+    frame[yes if is_named else UNNAMED_OUTCOME] = table.frame[yes]
     return reshaped(table, frame, f"took {' plus '.join(counts)} for visitors")
 
 
@@ -103,8 +107,8 @@ def _count_visitors(columns: list[str]) -> bool:
     return "visitors" in roles and (has_mean or bool(roles & {"conversions", "rate", "revenue"}))
 
 
-def _name_of(column: str) -> tuple[str, str] | None:
-    """What "visitors_a" or "B: orders" counts, and of which variant."""
+def _measure_and_variant(column: str) -> tuple[str, str] | None:
+    """Split a name such as "visitors_a" or "B: orders" into the measure and the variant."""
     words = words_of(column)
     for cut in range(1, len(words)):
         for what, variant in ((words[:cut], words[cut:]), (words[cut:], words[:cut])):

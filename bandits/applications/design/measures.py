@@ -63,9 +63,13 @@ def settle_missing(rows: Rows) -> None:
             return
         zero = replace(reading, missing="zero")
         drop = replace(reading, missing="drop")
-        missing = "zero" if not has_zeros and (names.is_gain(name) or empty.mean() > 0.5) else "drop"
         what = f"'{name}' is empty in {count(int(empty.sum()), 'row')}, which may mean 0 or unknown"
-        rows.doubts.append(Doubt(what, zero, drop) if missing == "zero" else Doubt(what, drop, zero))
+        if not has_zeros and (names.is_gain(name) or empty.mean() > 0.5):
+            missing = "zero"
+            rows.doubts.append(Doubt(what, zero, drop))
+        else:
+            missing = "drop"
+            rows.doubts.append(Doubt(what, drop, zero))
     if missing == "drop":
         rows.keep(~empty, f"where '{name}' is empty (--missing zero counts them as 0)")
 
@@ -73,10 +77,12 @@ def settle_missing(rows: Rows) -> None:
 def sample_of(rows: Rows) -> Sample:
     """The visitors and the outcome of each row."""
     labels, variant = rows.variants()
-    return _of_totals(rows, labels, variant) if rows.are_totals else _of_visitors(rows, labels, variant)
+    if rows.are_totals:
+        return _sample_of_totals(rows, labels, variant)
+    return _sample_of_visitors(rows, labels, variant)
 
 
-def _of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+def _sample_of_visitors(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
     file = rows.table.name
     role = rows.outcome
     if role == "rate":
@@ -107,7 +113,9 @@ def ask_if_totals(rows: Rows, values: FloatArray) -> None:
     is_count = rows.outcome == "conversions" or len(values) <= FEW_ROWS
     if "visitors" in rows.reading.columns or "user" in rows.columns or not is_count or values.mean() < MANY_SUCCESSES:
         return
-    for name in rows.others() if (values % 1 == 0).all() else ():
+    if not (values % 1 == 0).all():
+        return
+    for name in rows.others():
         if frame[name].dtype.kind in "iu" and (frame[name] >= values).all() and not is_id(rows.table, name):
             what = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
             totals = rows.reading.naming(visitors=name)
@@ -127,7 +135,7 @@ def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> No
         raise rows.question(what, rows.reading.naming(visitors=counts[-1]), rows.reading.naming(visitors="none"))
 
 
-def _of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
+def _sample_of_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
     file = rows.table.name
     size = rows.numbers("visitors")
     visitors = np.bincount(variant, size)

@@ -89,7 +89,7 @@ def key_of(name: str) -> str:
 
 
 def role_of(name: str) -> str | None:
-    """What a column of this name usually holds."""
+    """Return the role that a column of this name usually has; None if the name is not a usual one."""
     key = key_of(name)
     roles = (role for role, names in (*USUAL.items(), ("conversions", GOALS)) if key in names.split())
     return next(roles, None)
@@ -136,7 +136,7 @@ def are_variants(labels: Iterable[object]) -> bool:
 
 
 def affirmed(labels: Iterable[object]) -> object | None:
-    """Of two labels such as "click" and "no click", the one that says yes; None for any other labels."""
+    """Return the positive one of two labels such as "click" and "no click"; None for any other labels."""
     names = {phrase(label): label for label in labels}
     if len(names) != 2:
         return None

@@ -16,7 +16,7 @@ Missing = Literal["zero", "drop"]
 
 @dataclass(frozen=True)
 class Reading:
-    """What the user says about a table; what is left open is found from the table.
+    """The options that the user gave for a table; those left open are inferred from it.
 
     Attributes:
         columns: Names of columns by their role; None or "none" where there is no such column.
@@ -36,7 +36,7 @@ class Reading:
                 raise BadParameter(f"{name} must be '{allowed[0]}' or '{allowed[1]}', got {value!r}")
 
     def naming(self, **columns: str) -> Reading:
-        """The same, with more columns named."""
+        """Return a copy with more columns named."""
         return replace(self, columns={**self.columns, **columns})
 
     def question(self, file: str, what: str, answers: Sequence[Reading]) -> BadParameter:

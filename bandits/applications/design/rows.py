@@ -90,8 +90,10 @@ class Rows:
         if not is_number(column) and is_yes_no(column) and (yes := affirmed(column.dropna().unique())) is not None:
             table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
         values = table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
-        note = f"counted {count(empty := int(column.isna().sum()), 'empty cell')} of '{name}' as 0"
-        self.notes += [note] * (empty > 0 and note not in self.notes)
+        n_empty = int(column.isna().sum())
+        note = f"counted {count(n_empty, 'empty cell')} of '{name}' as 0"
+        if n_empty and note not in self.notes:
+            self.notes.append(note)
         if role in ("visitors", "conversions", "rate", "squares", "sd") and values.size and values.min() < 0:
             raise BadParameter(f"{self.table.name}: column '{name}' holds {values.min():g}, expected 0 or more")
         self.used.append(role)
@@ -131,9 +133,11 @@ def reshaped(table: Table, frame: Any, *remarks: str) -> Table:
 
 def combined(levels: list[IntArray]) -> IntArray | None:
     """One number for each combination of entries; None without any."""
-    number = None
-    for more in levels:
-        number = more if number is None else np.unique(number * (more.max() + 1) + more, return_inverse=True)[1]
+    if not levels:
+        return None
+    number = levels[0]
+    for more in levels[1:]:
+        number = np.unique(number * (more.max() + 1) + more, return_inverse=True)[1]
     return number
 
 

@@ -26,8 +26,10 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
     if isinstance(data, list | tuple):
         if any(map(is_frame, data)):
             raise BadParameter("frames in a list have no names: pass a dict, such as {'A': first, 'B': second}")
-        stems = [Path(path).name.partition(".")[0] for path in data]
-        data = dict(zip(stems if len(set(stems)) == len(data) else map(str, data), data, strict=True))
+        labels = [Path(path).name.partition(".")[0] for path in data]
+        if len(set(labels)) < len(labels):  # the same name in several folders
+            labels = [str(path) for path in data]
+        data = dict(zip(labels, data, strict=True))
     if isinstance(data, Mapping):
         if not data or not all(is_frame(part) or isinstance(part, str | Path) for part in data.values()):
             raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
@@ -49,7 +51,9 @@ def alike_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
 
 def all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:
     """The rows of all sheets that may continue the first, if `read_results` takes only that; else None."""
-    alike = alike_sheets(data, decimal) if isinstance(data, str | Path) else {}
+    if not isinstance(data, str | Path):
+        return None
+    alike = alike_sheets(data, decimal)
     if not alike or not _has_variants(next(iter(alike.values())), variant):
         return None
     return _stacked(alike, "sheet", f"{data}, sheets {some([repr(name) for name in alike], 'and')}")

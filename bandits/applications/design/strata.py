@@ -35,7 +35,7 @@ BINS = 20  # into which a column of more numbers is cut
 
 @dataclass(frozen=True)
 class Period:
-    """When the visitors of each row came.
+    """The periods of a test, such as its days.
 
     Attributes:
         column: The column that says it.
@@ -53,13 +53,15 @@ def find_period(rows: Rows, sample: Sample) -> Period | None:
     if "date" in rows.reading.columns and "date" not in rows.columns:
         return None
     dated = (name for name in rows.others() if holds_times(rows.table, name))
-    dated = (name for name in dated if rows.are_totals or not _follows(sample, rows.levels(name)))
+    dated = (name for name in dated if rows.are_totals or not _decides_outcome(sample, rows.levels(name)))
     if (name := rows.columns.get("date") or next(dated, None)) is None:
         return None
     number, days = _periods(rows, name)
     column = rows.table.frame[name]
     is_visit = "date" in rows.columns or rows.are_totals or column.is_monotonic_increasing  # not a date of birth
-    return Period(name, number, days if is_visit else None) if number.any() else None
+    if not number.any():
+        return None
+    return Period(name, number, days if is_visit else None)
 
 
 def _periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
@@ -67,8 +69,10 @@ def _periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
     import pandas as pd
 
     column = rows.table.frame[name]
-    is_named = name == rows.reading.columns.get("date")  # then it may hold serial numbers, whatever it is called
-    found = rows.table.time_readings(name, dated=True) if is_named else time_readings(rows.table, name)
+    if name == rows.reading.columns.get("date"):  # then it may hold serial numbers, whatever it is called
+        found = rows.table.time_readings(name, dated=True)
+    else:
+        found = time_readings(rows.table, name)
     times, *other_readings = found or [None]
     if times is None and column.dtype.kind in "iu" and column.max() < 1000 and names.phrase(name).startswith("day"):
         times = pd.to_datetime(column, unit="D")  # day 1, day 2
@@ -117,10 +121,12 @@ def find_strata(
         strata[period.column] = period.number
     if "stratum" in rows.reading.columns and strata.keys() - {period and period.column}:
         return strata
-    ids = [rows.columns["user"]] if "user" in rows.columns and _is_clock(rows.column("user")) else []
+    candidates = keys(rows) if rows.are_totals else rows.others()
+    if not rows.are_totals and "user" in rows.columns and _is_clock(rows.column("user")):
+        candidates.append(rows.columns["user"])  # users may be numbered as they came
     if unit and unit.is_nested and taken and not rows.are_totals and _is_clock(rows.table.frame[taken]):
         taken = None  # units may be numbered as they came
-    for name in keys(rows) if rows.are_totals else rows.others() + ids:
+    for name in candidates:
         if name in (taken, period and period.column) or (levels := _levels(rows, sample, name)) is None:
             continue
         known = replace(sample, stratum=combined(list(strata.values())))
@@ -130,7 +136,7 @@ def find_strata(
         if rows.are_totals and "stratum" not in rows.reading.columns:
             strata[name] = levels
             continue
-        if not rows.are_totals and (_follows(sample, levels) or _shift(known, finer) <= 2 * MOST_SHIFT):
+        if not rows.are_totals and (_decides_outcome(sample, levels) or _shift(known, finer) <= 2 * MOST_SHIFT):
             continue
         what = f"the split differs along '{name}', which is a stratum unless the variant affects it"
         rows.notes.append(what)
@@ -142,7 +148,9 @@ def find_strata(
 def _entries(rows: Rows, name: str) -> IntArray:
     """The stratum of each row by a column: its day, its entry, or its part of the range of many numbers."""
     column = rows.table.frame[name]
-    return _periods(rows, name)[0] if is_number(column) or holds_times(rows.table, name) else rows.levels(name)
+    if is_number(column) or holds_times(rows.table, name):
+        return _periods(rows, name)[0]
+    return rows.levels(name)
 
 
 def _levels(rows: Rows, sample: Sample, name: str) -> IntArray | None:
@@ -152,7 +160,9 @@ def _levels(rows: Rows, sample: Sample, name: str) -> IntArray | None:
         return rows.levels(name)
     if _is_clock(column):
         entries = _entries(rows, name)
-        return None if _numbers_sorted_rows(column, entries, sample.variant) else entries
+        if _numbers_sorted_rows(column, entries, sample.variant):
+            return None
+        return entries
     if names.is_outcome(name):
         return None
     if is_number(column) and _is_measured(column):
@@ -186,7 +196,7 @@ def _is_measured(column: Any) -> bool:
     return bool(len(counts) > MOST_LEVELS or (len(counts) > MOST_CODES and counts.max() > 5 * counts.min()))
 
 
-def _follows(sample: Sample, levels: IntArray) -> bool:
+def _decides_outcome(sample: Sample, levels: IntArray) -> bool:
     """Whether a column is a step on the way to the outcome, or comes after it: one of its entries decides it."""
     happened = sample.total != 0
     size = np.bincount(levels)

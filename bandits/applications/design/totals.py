@@ -27,10 +27,11 @@ def refuse_several_tests(rows: Rows) -> None:
             continue
         shared = (crossed(rows.levels(name), rows.levels(rows.columns["variant"])) > 0).sum(axis=0) > 1
         if column.nunique() > 1 and shared.mean() >= 0.5 and rows.is_label(name):
-            raise _several(rows, name, f"has {column.nunique():,} different entries")
+            raise _several_tests_error(rows, name, f"has {column.nunique():,} different entries")
 
 
-def _several(rows: Rows, name: str, why: str) -> BadParameter:
+def _several_tests_error(rows: Rows, name: str, why: str) -> BadParameter:
+    """Build the error for a column that tells several tests apart."""
     first, second = rows.table.frame[name].unique()[:2]
     return BadParameter(
         f"{rows.table.name}: column '{name}' {why}, such as {first} and {second}: keep the rows of one, so that they "
@@ -74,9 +75,9 @@ def _is_count(rows: Rows, name: str) -> bool:
     """Whether numbers are results: a number that names a part comes once for each variant, or equally often."""
     if not is_number(rows.table.frame[name]) or name == rows.columns.get("date"):
         return False
-    return names.is_outcome(name) or bool(
-        np.bincount(rows.levels(name)).min() < 2 and not holds_times(rows.table, name)
-    )
+    if names.is_outcome(name):
+        return True
+    return bool(np.bincount(rows.levels(name)).min() < 2 and not holds_times(rows.table, name))
 
 
 def count_once(rows: Rows) -> None:
@@ -96,7 +97,7 @@ def count_once(rows: Rows) -> None:
         is_period = name == rows.columns.get("date") or holds_times(rows.table, name)
         is_planned = (seen % ROUND == 0).all() or np.ptp(seen) == 0 or is_period
         if not (is_planned or np.ptp(seen, axis=1).any() or name in named_strata(rows)):
-            raise _several(rows, name, "has the same visitors for each of its entries")
+            raise _several_tests_error(rows, name, "has the same visitors for each of its entries")
     _take_differences(rows)
 
 
@@ -111,31 +112,32 @@ def _drop_copies(rows: Rows) -> None:
         rows.keep(~copies, "that repeat others")
 
 
-def _sums(rows: Rows) -> list[str]:
+def _additive_roles(rows: Rows) -> list[str]:
     """Roles of the columns that add up over rows."""
-    outcome = [rows.outcome] * (rows.outcome in ("conversions", "revenue") and not is_yes_no(rows.column(rows.outcome)))
-    return ["visitors", *outcome]
+    if rows.outcome in ("conversions", "revenue") and not is_yes_no(rows.column(rows.outcome)):
+        return ["visitors", rows.outcome]
+    return ["visitors"]
 
 
 def _total_level(rows: Rows, name: str, within: IntArray) -> BoolArray | None:
-    """Which rows hold the total of the others, by their entry in a column or by their numbers; None if none do."""
+    """Find the rows that hold the total of the others, by their entry in a column or their numbers; else None."""
     levels = rows.levels(name)
-    sums = np.concatenate([crossed(levels, within, rows.numbers(role, empty_is_0=True)) for role in _sums(rows)])
+    sums = np.concatenate(
+        [crossed(levels, within, rows.numbers(role, empty_is_0=True)) for role in _additive_roles(rows)]
+    )
     labels = rows.table.frame[name].drop_duplicates().tolist()
     visitors = sums[: within.max() + 1].sum(axis=0)
-    label = phrase(labels[largest := int(visitors.argmax())])
+    largest = int(visitors.argmax())
+    label = phrase(labels[largest])
     times = round(visitors.sum() / max(visitors[largest], 1))  # more than 2 if there are several breakdowns
     is_about = times > 1 and abs(visitors.sum() / visitors[largest] - times) < 0.05
     if names.TOGETHER.fullmatch(label) or (is_about and names.TOGETHER.match(label) and " " in label):  # "all users"
         return np.asarray(levels == largest)
     adds_up = np.allclose(sums.sum(axis=1), times * sums[:, largest], rtol=1e-9, atol=0.05)
     is_round = (sums[0] % ROUND == 0).all() and len(sums) < 4  # 50 : 25 : 25 may add up by chance
-    if (
-        adds_up
-        and not is_round
-        and len(_sums(rows)) > 1
-        and (visitors < visitors[largest]).sum() == len(labels) - 1 > 1
-    ):
+    n_smaller = (visitors < visitors[largest]).sum()
+    has_parts = n_smaller > 1 and n_smaller == len(labels) - 1
+    if adds_up and not is_round and len(_additive_roles(rows)) > 1 and has_parts:
         return np.asarray(levels == largest)
     return None
 
@@ -146,10 +148,10 @@ def _take_differences(rows: Rows) -> None:
     frame = rows.table.frame
     if reading.cumulative is False:
         return
-    roles = [*_sums(rows), *({"squares"} & rows.columns.keys())]
+    roles = [*_additive_roles(rows), *({"squares"} & rows.columns.keys())]
     values = np.stack([rows.numbers(role, empty_is_0=True) for role in roles], axis=1)
     series = rows.levels(rows.columns["variant"], *(name for name in keys(rows) if not _counts_time(rows, name)))
-    order = _in_time(rows, series, values[:, 0])
+    order = _time_order(rows, series, values[:, 0])
     same = series[order][1:] == series[order][:-1]
     steps = np.diff(values[order], axis=0)
     if not same.any() or (steps[same] < 0).any():
@@ -179,7 +181,7 @@ def _counts_time(rows: Rows, name: str) -> bool:
     return name == rows.columns.get("date") or all(any(map(str.isdecimal, str(label))) for label in labels)
 
 
-def _in_time(rows: Rows, series: IntArray, visitors: FloatArray) -> IntArray:
+def _time_order(rows: Rows, series: IntArray, visitors: FloatArray) -> IntArray:
     """Row numbers by series, and within each by date; else in the table's order, its reverse, or by period number."""
     position = np.arange(len(series))
     dated = (name for name in rows.others() if holds_times(rows.table, name))

@@ -33,7 +33,7 @@ MANY_UNITS = 20  # with fewer, a column may as well describe the variants
 
 @dataclass(frozen=True)
 class Unit:
-    """What has several rows, or several visitors in a row.
+    """A unit of randomisation or of pairing: its rows, or the visitors of its row, are not independent.
 
     Attributes:
         column: The column that names it; None if it is a row of totals.
@@ -103,12 +103,15 @@ def _independence_p(counts: FloatArray) -> float:
     counts = counts[counts.sum(axis=1) > 0][:, counts.sum(axis=0) > 0]
     expected = np.outer(counts.sum(axis=1), counts.sum(axis=0)) / counts.sum()
     freedom = (counts.shape[0] - 1) * (counts.shape[1] - 1)
-    return float(chdtrc(freedom, ((counts - expected) ** 2 / expected).sum())) if freedom else 1.0
+    if not freedom:
+        return 1.0
+    return float(chdtrc(freedom, ((counts - expected) ** 2 / expected).sum()))
 
 
 def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
     """The unit that was named, or that a column shows; None if there is none. The ``period`` is left to `strata`."""
-    named, frame = rows.reading.columns, rows.table.frame
+    named = rows.reading.columns
+    frame = rows.table.frame
     if "unit" in rows.columns:
         number = _ids(rows.column("unit"))
         counts = crossed(number, sample.variant)
@@ -146,7 +149,8 @@ def _was_randomised(rows: Rows, sample: Sample, unit: Unit, entries: int) -> boo
     name = str(unit.column)
     column = rows.table.frame[name]
     is_called_id = bool(names.IDENTIFIER.search(phrase(name)))
-    each = "each" if (crossed(unit.number, sample.variant) > 0).sum(axis=0).max() == 1 else "nearly every"
+    most_variants = (crossed(unit.number, sample.variant) > 0).sum(axis=0).max()
+    each = "each" if most_variants == 1 else "nearly every"
     what = f"{each} entry of '{name}' has one variant, so these may be what was randomised"
     by_row = rows.reading.naming(unit="none")
     by_unit = rows.reading.naming(unit=name)
@@ -214,8 +218,9 @@ def row_as_unit(rows: Rows, sample: Sample) -> Unit | None:
         return None
     counts = crossed(rows.levels(*keys(rows)), sample.variant)
     most = 2 if is_yes_no(rows.column(rows.outcome)) else 1  # a row for yes, and one for no
-    are_alike = counts.max() > most or (counts > 0).sum(axis=0).mean() < 1.2
-    return Unit(None, np.arange(len(sample.size)), is_nested=True) if are_alike else None
+    if counts.max() > most or (counts > 0).sum(axis=0).mean() < 1.2:
+        return Unit(None, np.arange(len(sample.size)), is_nested=True)
+    return None
 
 
 def rows_are_drawn(rows: Rows, sample: Sample) -> bool:
@@ -244,4 +249,6 @@ def describe(unit: Unit) -> str:
     n = int(unit.number.max()) + 1
     if unit.column is None:
         return f"a row ({count(n, 'row')}), not each of its visitors"
-    return f"'{unit.column}' ({n:,} of them){'' if unit.is_nested else ', which pairs the rows'}"
+    if unit.is_nested:
+        return f"'{unit.column}' ({n:,} of them)"
+    return f"'{unit.column}' ({n:,} of them), which pairs the rows"

@@ -59,7 +59,11 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
     rows = []
     for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
         low, high = interval(Group(arm["counts_as"], arm["mean"], arm["sd"]), LEVEL)
-        p = [difference(group, best, LEVEL, groups=len(groups)).p for best in groups[:n_best] if k >= n_best]
+        p = None
+        if k >= n_best:
+            against_best = [difference(group, best, LEVEL, groups=len(groups)).p for best in groups[:n_best]]
+            if not any(map(math.isnan, against_best)):
+                p = max(against_best)
         rows.append(
             {
                 "arm": called(arm["arm"], about["action"]),
@@ -67,12 +71,12 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
                 "per_1000": 1000 * group.mean,
                 "low": 1000 * low,
                 "high": 1000 * high,
-                "p": None if any(map(math.isnan, p)) else max(p, default=None),
+                "p": p,
             }
         )
     worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
     decided = len(worse) == len(rows) - n_best
-    page = _together(rows[:n_best]) if "by_place" in about else None
+    page = _slate_row(rows[:n_best]) if "by_place" in about else None
     unit = Unit(about["clicks"] is not None)
     shown = 1000 * about["mean"]
     if page is not None:
@@ -80,7 +84,7 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
     elif decided:
         words = _winner(rows, unit, shown)
     else:
-        words = _open(rows, worse, unit)
+        words = _undecided(rows, worse, unit)
         if len(rows) == 2 and not is_adaptive(about):  # a bandit would not go on showing both
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
             words += longer(sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
@@ -104,6 +108,7 @@ def _group(entry: Row) -> Group:
 
 
 def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
+    """The conclusion where one arm is significantly better than all others."""
     best, second = (unit.text(row["per_1000"]) for row in rows[:2])
     p = p_text(max(row["p"] for row in rows[1:]))
     advice = f"Show {rows[0]['arm']} to everybody: {best} {unit.name} instead of {unit.text(shown)}. It is better than "
@@ -112,7 +117,7 @@ def _winner(rows: Sequence[Row], unit: Unit, shown: float) -> str:
     return advice + f"every other arm: {rows[1]['arm']} comes next, with {second}; {p}."
 
 
-def _open(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
+def _undecided(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
     """The conclusion where some arms may be as good as the best."""
     best = rows[0]
     others = [row["arm"] for row in rows[1:] if row not in worse]
@@ -125,27 +130,32 @@ def _open(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
     return f"{looks}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
 
 
-def _together(rows: Sequence[Row]) -> dict[str, Any]:
-    """What these arms bring together if they stand in a random order, as a row like theirs."""
+def _slate_row(rows: Sequence[Row]) -> dict[str, Any]:
+    """Return the total value of these arms, shown together in a random order, as a row like theirs."""
     total = sum(row["per_1000"] for row in rows)
     half = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
+    low = total - half
+    if min(row["low"] for row in rows) >= 0:
+        low = max(low, 0.0)
     return {
         "arm": listed([row["arm"] for row in rows], "and"),
         "visitors": sum(row["visitors"] for row in rows),
         "per_1000": total,
-        "low": max(total - half, 0.0) if min(row["low"] for row in rows) >= 0 else total - half,
+        "low": low,
         "high": total + half,
         "p": None,
     }
 
 
 def _best_page(page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, shown: float, n: int) -> str:
-    """Which n arms to show together, and which of the ``others`` are ``worse`` than each of them."""
+    """Say which n arms to show together; of the ``others``, the ``worse`` are significantly below each of them."""
     together = f"{unit.text(page['per_1000'])} {unit.name}"
     if len(worse) < len(others):
-        beaten = f" Each is better than {some([row['arm'] for row in worse], 'and')}." if worse else ""
         looks = f"{page['arm']} look best, with {together} together."
-        return f"The log does not show which {n} arms are best for everybody. {looks}{beaten}"
+        words = f"The log does not show which {n} arms are best for everybody. {looks}"
+        if worse:
+            words += f" Each is better than {some([row['arm'] for row in worse], 'and')}."
+        return words
     words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(shown)}."
     if others:
         p = p_text(max(row["p"] for row in others))
@@ -154,7 +164,7 @@ def _best_page(page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Uni
 
 
 def _best_place(about: Mapping[str, Any], unit: Unit) -> str:
-    """Whether the place matters."""
+    """Say whether the position matters, and which one is the best."""
     places = sorted(about["by_place"], key=lambda place: -place["mean"])
     best, last = _group(places[0]), _group(places[-1])
     p = difference(last, best, LEVEL, groups=len(places)).p

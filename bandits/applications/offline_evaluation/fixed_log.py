@@ -29,8 +29,8 @@ class FixedLog:
     """A log of n rows.
 
     Attributes:
-        about: What `Logged.about` says.
-        feedback: What `Logged.bandit_feedback` returns.
+        about: Its summary, from `Logged.about`.
+        feedback: Its arrays, from `Logged.bandit_feedback`.
         rows: A data frame of what was known before each arm was chosen, cleaned as tables are.
         raw: The same with the user's own cells, if the log was given as a data frame; of a file, codes as texts.
         contexts: The contexts that came with the log as an array, (n, d); None for a table.
@@ -87,14 +87,16 @@ def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
         raise BadParameter(
             f"log must be a file, a data frame, environment('logged', ...) or obp's dictionary, got {what}"
         )
-    return {"data": os.fspath(log) if isinstance(log, os.PathLike) else log, **given}
+    if isinstance(log, os.PathLike):
+        log = os.fspath(log)
+    return {"data": log, **given}
 
 
 def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
     """Read a log, and test its propensities."""
     import pandas as pd
 
-    about, feedback = _opened(parameters)
+    about, feedback = _summary_and_arrays(parameters)
     data = parameters["data"]
     if isinstance(data, str) and not is_file(data):
         rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
@@ -134,24 +136,29 @@ def with_design(log: FixedLog, parameters: Mapping[str, Any], reading: Reading) 
     design = log_design(log.table, log.about, reading)
     if not (changes := rewritten(design, log.about)):
         return replace(log, design=design)
-    about, feedback = _opened({**parameters, "digest": None, **changes})
+    about, feedback = _summary_and_arrays({**parameters, "digest": None, **changes})
     kept = log.table.frame.index.get_indexer(changes["data"].index)
     return replace(log, about=about, feedback=feedback, design=design, kept=kept)
 
 
-def _opened(parameters: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+def _summary_and_arrays(parameters: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Build the environment `logged`, and return its summary and its arrays."""
     spec = environment("logged", **parameters)
     try:
         logged = spec.build(Streams(0, 2))
     except BadParameter as error:  # which names the file, too: the label of the environment would be in the way
-        raise BadParameter(_named(str(error.__cause__ or error), spec, parameters)) from error
+        raise BadParameter(_without_cache_name(str(error.__cause__ or error), spec, parameters)) from error
     about = logged.about()
-    return about | {"note": about["note"] and _named(about["note"], spec, parameters)}, logged.bandit_feedback()
+    if about["note"]:
+        about = about | {"note": _without_cache_name(about["note"], spec, parameters)}
+    return about, logged.bandit_feedback()
 
 
-def _named(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
+def _without_cache_name(text: str, spec: Spec, parameters: Mapping[str, Any]) -> str:
     """A message without the name that a data frame has in the cache."""
-    return text.replace(spec.given["data"], "the table") if is_frame(parameters["data"]) else text
+    if is_frame(parameters["data"]):
+        return text.replace(spec.given["data"], "the table")
+    return text
 
 
 def _context_columns(frame: Any) -> list[str]:

@@ -109,10 +109,12 @@ def _evaluated(target: Target, log: FixedLog, model: Any, folds: int, level: flo
             f"the log's are {shown}. Use the log's names, or give them in the policy's order with arms=[...]"
         )
     if unit is not None and not unit.any():
-        raise BadParameter("all rows belong to one unit, which does not show what is chance: name another column")
+        raise BadParameter("all rows belong to one unit, which gives no standard error: name another column")
     predicted = cross_fitted(model, x, action, reward, unit, folds, seed)
     found = estimate(probabilities, action, reward, propensity, predicted, unit, level)
-    notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes] if log.design else []
+    notes = []
+    if log.design:
+        notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes]
     used = f"Features of the reward model: {some(log.about['features'] or ['none'], 'and')}."
     remarks = tuple(filter(None, [*doubts(found, log, never_shown), *target.remarks, log.about["note"], *notes, used]))
     return PolicyValue(**vars(found), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

@@ -74,9 +74,10 @@ def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Desi
 
 
 def _propensities(table: Table, about: Mapping[str, Any], arm: IntArray) -> FloatArray:
-    """Those of a column, or else the arms' shares."""
-    name = about.get("propensity")
-    return table.numbers(name, "propensities") if name else np.asarray(np.bincount(arm)[arm] / len(arm))
+    """Return the propensity of each row: from the log's column, or else the share of the row's arm."""
+    if name := about.get("propensity"):
+        return table.numbers(name, "propensities")
+    return np.asarray(np.bincount(arm)[arm] / len(arm))
 
 
 def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
@@ -88,8 +89,14 @@ def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
     action = rows.columns["variant"]
     reward = rows.columns["conversions"]
     if design.goal == "min":
-        name = changes["reward"] = f"{'not' if sample.within is None else 'minus'} {reward}"
-        frame = frame.drop(columns=reward).assign(**{name: (sample.within is None) - sample.total})
+        if sample.within is None:
+            name = f"not {reward}"
+            turned = 1 - sample.total
+        else:
+            name = f"minus {reward}"
+            turned = 0 - sample.total  # no negative zeros
+        frame = frame.drop(columns=reward).assign(**{name: turned})
+        changes["reward"] = name
     if design.strata:
         arm = rows.levels(action)
         seen = crossed(sample.strata, arm)
@@ -99,14 +106,17 @@ def rewritten(design: Design, about: Mapping[str, Any]) -> dict[str, Any]:
                 f"{rows.table.name}: no entry of '{design.strata[0]}' has visitors of all arms, so a difference may be "
                 "one between these. Keep the rows of arms that were shown at the same time, or use bandits abtest"
             )
-        frame = frame.drop(columns=[about["propensity"]] if about.get("propensity") else [])
+        if about.get("propensity"):
+            frame = frame.drop(columns=about["propensity"])
         frame = frame.assign(**{PROPENSITY: (seen / seen.sum(axis=0))[arm, sample.strata]})[complete]
         changes["propensity"] = PROPENSITY
-    return {"data": frame, "action": action, "reward": reward} | changes if changes else {}
+    if not changes:
+        return {}
+    return {"data": frame, "action": action, "reward": reward} | changes
 
 
 def design_effect(design: Design, about: Mapping[str, Any]) -> float:
-    """How many times the variance of a difference between arms exceeds that of independent rows; at least 1.
+    """Return the design effect: the variance of a difference of arms over that for independent rows; at least 1.
 
     It includes the width of Student's t for few units.
     """
@@ -127,8 +137,8 @@ def design_effect(design: Design, about: Mapping[str, Any]) -> float:
             continue
         if math.isnan(error_of(units.test)):
             raise BadParameter(
-                f"{rows.table.name}: an arm was shown to one entry of '{design.unit.column}' only, which does not show "
-                "what is chance. If these were not randomised, add --columns unit=none"
+                f"{rows.table.name}: an arm was shown to one entry of '{design.unit.column}' only, which gives no "
+                "standard error. If these were not randomised, add --columns unit=none"
             )
         width = stdtrit(min(group.n for group in units.test) - 1, 0.975) / ndtri(0.975)
         effects.append(float(width * error_of(units.test) / error_of(independent.test)) ** 2)
@@ -137,10 +147,10 @@ def design_effect(design: Design, about: Mapping[str, Any]) -> float:
 
 def with_design(about: Mapping[str, Any], design: Design, effect: float) -> dict[str, Any]:
     """The summary of a log with its design, and with effective sample sizes that respect it."""
-    sizes = ("counts_as", "compared_as")
-    by_arm = [
-        arm | {size: max(round(arm[size] / effect), 2) for size in sizes if size in arm} for arm in about["by_arm"]
-    ]
+    by_arm = about["by_arm"]
+    if effect > 1:
+        sizes = ("counts_as", "compared_as")
+        by_arm = [arm | {size: max(round(arm[size] / effect), 2) for size in sizes if size in arm} for arm in by_arm]
     notes = [about["note"], *(f"{note[0].upper()}{note[1:]}." for note in design.rows.notes)]
     if design.goal == "min":
         notes.append(f"Less is better, so all figures are those of '{about['reward']}'.")
@@ -156,7 +166,7 @@ def with_design(about: Mapping[str, Any], design: Design, effect: float) -> dict
         )
     return {
         **about,
-        "by_arm": by_arm if effect > 1 else about["by_arm"],
+        "by_arm": by_arm,
         "rule": about["rule"] if effect <= MOST_EFFECT else None,
         "note": " ".join(filter(None, notes)) or None,
         "design": design.as_dict(),

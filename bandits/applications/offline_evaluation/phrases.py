@@ -31,12 +31,18 @@ class Unit:
 
     def text(self, per_1000: float) -> str:
         """A number for a sentence."""
-        return f"{per_1000:.1f}".removesuffix(".0") if self.clicks else count_text(per_1000 / 1000)
+        if self.clicks:
+            return f"{per_1000:.1f}".removesuffix(".0")
+        return count_text(per_1000 / 1000)
 
 
 def longer(factor: float, name: str) -> str:
-    """How much longer a log must be to show that something is as good as it looks; nothing if nobody has such a log."""
+    """Say how much longer a log must be to confirm an estimated gain; nothing beyond `MOST_TIMES` its length."""
     if not 0 < factor <= MOST_TIMES:
         return ""
-    times = f"{factor:.1f}" if factor < 3 else f"{float(f'{factor:.1g}'):,.0f}"
+    if factor < 3:
+        times = f"{factor:.1f}"
+    else:
+        one_digit = float(f"{factor:.1g}")
+        times = f"{one_digit:,.0f}"
     return f" If {name} is as good as it looks, a log {times} times as long would show it."

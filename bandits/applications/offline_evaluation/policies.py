@@ -29,12 +29,18 @@ def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
     for facts in log.select(None, [REPLAY]).cells:
         unit = 1000 / facts.horizon
         replay = summary.loc[(REPLAY, facts.agent)]
+        low = unit * replay["low"]
+        high = unit * replay["high"]
+        if about["clicks"] is not None:
+            low = max(0.0, low)
+        if not replay["reward"]:
+            high = 3 * unit * about["largest"]  # the rule of three
         row = {
             "policy": facts.agent,
             "per_1000": unit * replay["reward"],
-            "low": max(0.0, unit * replay["low"]) if about["clicks"] is not None else unit * replay["low"],
-            "high": unit * replay["high"] if replay["reward"] else 3 * unit * about["largest"],  # rule of three
-            "chance": _chance(replay),
+            "low": low,
+            "high": high,
+            "chance": _monte_carlo_share(replay),
             "simulator": None,
             "missed": None,
         }
@@ -50,10 +56,12 @@ def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
     return sorted(rows, key=lambda row: -row["per_1000"])
 
 
-def _chance(replay: Mapping[str, Any]) -> float:
+def _monte_carlo_share(replay: Mapping[str, Any]) -> float:
     """The share of an interval's variance that more replays would take away."""
     width = (replay["high"] - replay["low"]) / 3.92
-    return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2)) if width > 0 else 0.0
+    if width > 0:
+        return float(min(1.0, replay["sd"] ** 2 / replay["replications"] / width**2))
+    return 0.0
 
 
 def conclusions(
@@ -64,8 +72,8 @@ def conclusions(
     Args:
         policies: Rows of `rate_policies`.
         pairs: Which of them are ``separated``.
-        against: What to beat: a row like theirs.
-        unit: What the figures are measured in.
+        against: The baseline, as a row like theirs.
+        unit: Unit of the figures.
     """
     best = policies[0]
     others = policies[1:]
@@ -82,15 +90,19 @@ def conclusions(
     worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
         beaten = [row["policy"] for row in others if row["policy"] in worse]
-        open_ = [row["policy"] for row in others if row["policy"] not in worse]
-        sentences = [f"{'It' if wins else name} is better than {listed(beaten, 'and')}."] if beaten else []
-        sentences += [f"The log cannot tell whether {name} is better than {listed(open_, 'or')}."] if open_ else []
+        undecided = [row["policy"] for row in others if row["policy"] not in worse]
+        sentences = []
+        if beaten:
+            subject = "It" if wins else name
+            sentences.append(f"{subject} is better than {listed(beaten, 'and')}.")
+        if undecided:
+            sentences.append(f"The log cannot tell whether {name} is better than {listed(undecided, 'or')}.")
         lines.append(" ".join(sentences))
     return lines
 
 
 def doubts(policies: Sequence[Mapping[str, Any]], unit: Unit) -> list[str]:
-    """Where replay and simulator contradict each other."""
+    """Return a warning for each way in which the replay and the simulator contradict each other."""
     lines = []
     off = [row for row in policies if row.get("simulator_is_off")]
     if any(not row["rates_are_off"] for row in off):
@@ -100,8 +112,9 @@ def doubts(policies: Sequence[Mapping[str, Any]], unit: Unit) -> list[str]:
         )
     if off := [row for row in off if row["rates_are_off"]]:
         most = max(off, key=lambda row: abs(row["missed"]))
+        direction = "more" if most["missed"] > 0 else "fewer"
         lines.append(
-            f"(!) The simulator does not fit: with {most['policy']} visitors clicked {unit.text(abs(most['missed']))} "
-            f"times {'more' if most['missed'] > 0 else 'less'} per 1,000 than its rates say. Believe the replay."
+            f"(!) The simulator does not fit: {most['policy']} got {unit.text(abs(most['missed']))} {direction} clicks "
+            "per 1,000 visitors than its fitted rates predict. Rely on the replay."
         )
     return lines

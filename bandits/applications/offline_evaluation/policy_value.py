@@ -50,7 +50,11 @@ class PolicyValue(Estimates):
         """Whether the policy's mean reward is significantly "higher" or "lower" than the logging policy's, or None."""
         if self.contradicted:
             return None
-        return "higher" if self.difference.low > 0 else "lower" if self.difference.high < 0 else None
+        if self.difference.low > 0:
+            return "higher"
+        if self.difference.high < 0:
+            return "lower"
+        return None
 
     def as_json(self) -> dict[str, Any]:
         """The result as plain data."""
@@ -75,7 +79,7 @@ class PolicyValue(Estimates):
 
 
 def doubts(found: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
-    """What limits the estimates."""
+    """Yield a remark for each limit of the estimates, such as missing support or a small effective sample size."""
     weight = found.mean_weight
     dm = found.values["dm"]
     dr = found.values["dr"]
@@ -104,8 +108,10 @@ def doubts(found: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Itera
             "entries, and only rows count whose entry has all arms."
         )
     if log.design is not None and log.design.unit is not None and (unit := log.unit) is not None:
-        few = f" With only {unit.max() + 1} of them, intervals may be too narrow." * int(unit.max() + 1 < FEW_UNITS)
-        yield f"Rows with the same '{log.design.unit.column}' count as one unit.{few}"
+        remark = f"Rows with the same '{log.design.unit.column}' count as one unit."
+        if (n_units := unit.max() + 1) < FEW_UNITS:
+            remark += f" With only {n_units} of them, intervals may be too narrow."
+        yield remark
 
 
 def _cells(found: Estimate, decimals: int) -> list[str]:
@@ -116,4 +122,8 @@ def _cells(found: Estimate, decimals: int) -> list[str]:
 def _plain(value: Any) -> Any:
     if isinstance(value, dict):
         return {name: _plain(entry) for name, entry in value.items()}
-    return value._asdict() if isinstance(value, Estimate) else list(value) if isinstance(value, tuple) else value
+    if isinstance(value, Estimate):
+        return value._asdict()
+    if isinstance(value, tuple):
+        return list(value)
+    return value

@@ -46,23 +46,28 @@ class ClickResult:
 
     @property
     def unit(self) -> Unit:
-        """What figures are measured in."""
+        """The unit of the figures: clicks per 1,000 visitors, or reward per visitor."""
         return Unit(self.log["clicks"] is not None)
 
     @property
     def title(self) -> str:
-        """How much the log holds."""
+        """The size of the log: its rows, arms and clicks."""
         about = self.log
-        total = "" if about["clicks"] is None else f", {count(about['clicks'], 'click')}"
-        rows = count(about["rows"], "visitor")
         if "by_place" in about:
             rows = f"{count(about['rows'], 'place')} on pages with {len(about['by_place'])}"
-        return f"{self.data}: {rows}, {count(about['arms'], 'arm')}{total}"
+        else:
+            rows = count(about["rows"], "visitor")
+        title = f"{self.data}: {rows}, {count(about['arms'], 'arm')}"
+        if about["clicks"] is not None:
+            title += f", {count(about['clicks'], 'click')}"
+        return title
 
     @property
     def policies(self) -> list[dict[str, Any]]:
-        """What policies bring, the best first: those that learn, and always showing the best arm, if one is better."""
-        rows = [*map(dict, self.learning), *([self._always] if self.arms.beats_some else [])]
+        """The value of each policy, the best first: those that learn, and the best arm if it beats another."""
+        rows = [dict(row) for row in self.learning]
+        if self.arms.beats_some:
+            rows.append(self._always)
         return sorted(rows, key=lambda row: -row["per_1000"])
 
     @property
@@ -81,7 +86,7 @@ class ClickResult:
 
     @property
     def rule(self) -> str | None:
-        """Who should see what, if a rule with one feature does better than any single arm."""
+        """The targeting rule in words, if one feature gives a significant gain over the best single arm."""
         rule = self.log["rule"]
         if rule is None:
             return None
@@ -92,12 +97,14 @@ class ClickResult:
     @property
     def conclusions(self) -> list[str]:
         """Whether a policy that learns would have done better."""
+        if not self.learning:
+            return []
         against = self._always if self.arms.decided else self._shown
-        return conclusions(self.learning, self.pairs, against, self.unit) if self.learning else []
+        return conclusions(self.learning, self.pairs, against, self.unit)
 
     @property
     def remarks(self) -> list[str]:
-        """What was assumed, how the policies were played, and what is doubtful."""
+        """Assumptions, the setup of the replay, and warnings, a sentence each."""
         about = self.log
         lines = [about["note"]] if about["note"] else []
         if is_adaptive(about):
@@ -109,34 +116,45 @@ class ClickResult:
             if name.lower() in PLACE:
                 lines.append(f"If a page shows several arms, and the table has a row for each, add --position {name}.")
         if not self.learning:
-            few = about["rounds"] < LEAST_ROUNDS
-            return lines + ["The log has too few visitors for each arm to try policies that learn."] * few
+            if about["rounds"] < LEAST_ROUNDS:
+                lines.append("The log has too few visitors for each arm to try policies that learn.")
+            return lines
         lines += doubts(self.learning, self.unit)
         if "by_place" not in about:
-            named = about["left_out"][:MOST_NAMED]
-            rest = about["left_out"][MOST_NAMED:]
-            left_out = f" Left out: {', '.join(named + [f'{len(rest)} more'] * bool(rest))}." if named else ""
-            lines.append(f"Known of visitors: {', '.join(about['features']) or 'nothing'}.{left_out}")
+            lines.append(self._features_line())
         replays_help = any(row["chance"] > 0.4 for row in self.learning)
+        remedy = "More replays make" if replays_help else "Only a longer log makes"
         return [
             *lines,
             f"Each policy served {self.visitors:,} visitors in {self.replications} replays of the log. "
-            f"{'More replays make' if replays_help else 'Only a longer log makes'} the intervals much narrower.",
-            "With other settings than these, a policy may do better or worse.",
+            f"{remedy} the intervals much narrower.",
+            "With other hyperparameters, a policy may do better or worse.",
         ]
+
+    def _features_line(self) -> str:
+        """Name the features of the context, and the columns that were left out."""
+        line = f"Known of visitors: {', '.join(self.log['features']) or 'nothing'}."
+        left_out = list(self.log["left_out"])
+        if len(left_out) > MOST_NAMED:
+            left_out[MOST_NAMED:] = [f"{len(left_out) - MOST_NAMED} more"]
+        if left_out:
+            line += f" Left out: {', '.join(left_out)}."
+        return line
 
     @property
     def first(self) -> list[str]:
-        """What to show, in words: to everybody, and to whom if that is better."""
-        return [self.arms.words, *([self.rule] if self.rule else [])]
+        """The recommendation in words: the best arm, and the targeting rule if there is one."""
+        return [line for line in (self.arms.words, self.rule) if line]
 
     def arm_parts(self) -> Parts:
-        """What to show, and a table of the arms."""
+        """The recommendation, and a table of the arms."""
         return [*self.first, self._arm_table()]
 
     def policy_parts(self) -> Parts:
         """Whether policies do better, a table of them, and the remarks."""
-        return [*self.conclusions, *([self._policy_table()] if self.learning else []), *self.remarks]
+        if not self.learning:
+            return [*self.remarks]
+        return [*self.conclusions, self._policy_table(), *self.remarks]
 
     def _figures(self, rows: Sequence[Mapping[str, Any]]) -> dict[str, list[str]]:
         """The columns that arms and policies have alike."""
@@ -160,11 +178,17 @@ class ClickResult:
         """The policies, and what was shown."""
         rows = [*self.policies, self._shown]
         columns = {"policy": [row["policy"] for row in rows], **self._figures(rows)}
-        simulated = [
-            "" if row.get("simulator") is None else self.unit.cell(row["simulator"]) + " (!)" * row["simulator_is_off"]
-            for row in rows
-        ]
-        return TextTable.of("", columns | {"in a fitted\nsimulator": simulated} if any(simulated) else columns)
+        simulated = [self._simulator_cell(row) for row in rows]
+        if any(simulated):
+            columns["in a fitted\nsimulator"] = simulated
+        return TextTable.of("", columns)
+
+    def _simulator_cell(self, row: Mapping[str, Any]) -> str:
+        """Format a policy's value in the simulator, with a mark if the replay contradicts it."""
+        if row.get("simulator") is None:
+            return ""
+        cell = self.unit.cell(row["simulator"])
+        return f"{cell} (!)" if row["simulator_is_off"] else cell
 
     def as_json(self) -> dict[str, Any]:
         """The result as plain data."""

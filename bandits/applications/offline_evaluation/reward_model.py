@@ -28,10 +28,14 @@ def cross_fitted(
     """
     binary = is_binary(reward)
     n_arms = int(action.max()) + 1
-    fit: Callable[..., FloatArray] = partial(_shrunk, binary) if model is None else partial(_by_arm, model, seed)
-    if model is not None:
+    fit: Callable[..., FloatArray]
+    if model is None:
+        fit = partial(_predict_by_default_model, binary)
+    else:
         _check(model, binary)
-    unit = np.arange(len(action)) if unit is None else unit
+        fit = partial(_predict_by_estimator, model, seed)
+    if unit is None:
+        unit = np.arange(len(action))
     fold = np.random.default_rng(seed).permutation(int(unit.max()) + 1)[unit] % folds
     predicted = np.empty((len(action), n_arms))
     for held_out in (fold == f for f in np.unique(fold)):
@@ -40,7 +44,7 @@ def cross_fitted(
     return predicted
 
 
-def _shrunk(
+def _predict_by_default_model(
     binary: bool, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
 ) -> FloatArray:
     """The default model's predictions for the features ``new``."""
@@ -55,10 +59,12 @@ def _shrunk(
         mine = action == k
         theta[k] = fit(x[mine], y[mine], ones[mine], shared, np.append(np.full(d - 1, d), 1.0))
     linear = new @ theta.round(6).T  # rounded, so that every machine has the same
-    return logistic(linear) if binary else np.clip(mean + sd * linear, reward.min(), reward.max())
+    if binary:
+        return logistic(linear)
+    return np.asarray(np.clip(mean + sd * linear, reward.min(), reward.max()))
 
 
-def _by_arm(
+def _predict_by_estimator(
     model: Any, seed: int, x: FloatArray, action: IntArray, reward: FloatArray, new: FloatArray, n_arms: int
 ) -> FloatArray:
     """The predictions of a copy of the estimator for each arm; the mean where there is nothing to fit."""

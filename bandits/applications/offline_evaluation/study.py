@@ -37,7 +37,7 @@ FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
 MOST_VISITORS = 1000  # that policies serve unless asked for more
 
 
-def _for_sales(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
+def _for_amounts(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
     """Policies for rewards that are no clicks: they explore as much as rewards vary, whatever the currency.
 
     Args:
@@ -118,7 +118,9 @@ def clicks(
         seed=seed,
         reading=Reading(columns or {}, goal),
     )
-    return study.result(None if study.experiment is None else play_here(study.experiment))
+    if study.experiment is None:
+        return study.result(None)
+    return study.result(play_here(study.experiment))
 
 
 class ClickStudy:
@@ -193,7 +195,9 @@ class ClickStudy:
         def read(reading: Reading) -> tuple[Design, Spec, dict[str, Any]]:
             design = log_design(table, plain[1], reading)
             changes = rewritten(design, plain[1])
-            replay, about = self._open({**parameters, **changes}) if changes else plain
+            replay, about = plain
+            if changes:
+                replay, about = self._open({**parameters, **changes})
             return design, replay, with_design(about, design, design_effect(design, plain[1]))
 
         def winner(about: Mapping[str, Any]) -> str:
@@ -208,25 +212,27 @@ class ClickStudy:
                 raise design.rows.decisive(doubt, first, second)
 
     @property
-    def _usual(self) -> tuple[Spec, ...]:
+    def _default_policies(self) -> tuple[Spec, ...]:
         """Policies that suit the log."""
         if "by_place" in self.about:
             return FOR_PAGES
         if self.about["clicks"] is None:
-            return _for_sales(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
+            return _for_amounts(self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors)
         return FOR_VISITORS if self._knows_visitors else FOR_ARMS
 
     @cached_property
     def experiment(self) -> Experiment | None:
         """Policies on the replayed log and in the simulator; None if there are none, or too few visitors for them."""
         has_simulator = self.about["clicks"] is not None and "by_place" not in self.about
-        policies = self._usual if self._agents is None else tuple(self._agents)
+        policies = self._default_policies if self._agents is None else tuple(self._agents)
         if not policies or self.about["rounds"] < LEAST_ROUNDS:
             return None
-        simulators = [environment("click_model", **self.replay.given).named(SIMULATOR)] if has_simulator else []
+        environments = [self.replay.named(REPLAY)]
+        if has_simulator:
+            environments.append(environment("click_model", **self.replay.given).named(SIMULATOR))
         return Experiment(
             name="clicks",
-            environments=[self.replay.named(REPLAY), *simulators],
+            environments=environments,
             agents=policies,
             horizon=self._visitors,
             replications=self.replications,
@@ -236,13 +242,14 @@ class ClickStudy:
         )
 
     def result(self, played: Log | None) -> ClickResult:
-        """What the log shows; ``played`` is the log of `experiment`, or None before it is played."""
+        """Assemble the result; ``played`` is the log of `experiment`, or None before it is played."""
         policies = []
         pairs = []
         if played is not None:
             policies = rate_policies(played, self.about)
             cells = played.select(None, [REPLAY])
-            pairs = [pair.as_row() for pair in cells.comparisons()] if len(cells.cells) > 1 else []
+            if len(cells.cells) > 1:
+                pairs = [pair.as_row() for pair in cells.comparisons()]
         return ClickResult(
             data=self.data,
             log=self.about,

@@ -38,7 +38,7 @@ class Target:
     remarks: list[str] = field(default_factory=list)
 
     def on(self, logged: Sequence[str]) -> tuple[FloatArray, list[Any]]:
-        """Its probabilities of the log's arms, and the other arms that it chooses."""
+        """Return the probabilities of the log's arms, (n, K), and the policy's arms that the log lacks."""
         table = np.zeros((len(self.probabilities), len(logged)))
         others = []
         for arm, column in zip(self.arms, self.probabilities.T, strict=True):
@@ -53,7 +53,7 @@ def target_of(policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: 
     """The probabilities of a policy in any form that `evaluate_policy` takes."""
     n = len(log.rows)
     if isinstance(policy, Policy):
-        return _of_served(policy, log, arms, contexts, draws)
+        return _target_of_policy(policy, log, arms, contexts, draws)
     if contexts is not None or draws is not None:
         raise BadParameter(f"contexts and draws are for a Policy, got a {type(policy).__name__}: leave them out")
     if isinstance(policy, Spec):
@@ -66,7 +66,7 @@ def target_of(policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: 
     elif isinstance(policy, str | int | np.number | Mapping):
         policy = [policy] * n
     policy, remarks = _in_log_order(policy, log, "policy")
-    target = _of_table(policy, log, arms)
+    target = _target_of_table(policy, log, arms)
     target.remarks += remarks
     if len(target.probabilities) != n:
         raise BadParameter(f"policy must have a row for each of the log's {n:,}, got {len(target.probabilities):,}")
@@ -82,14 +82,12 @@ class _Row(dict[str, Any]):
     """A row for a rule, which says what it has if the rule asks for more."""
 
     def __missing__(self, name: str) -> Any:
-        raise BadParameter(
-            f"the rule reads {name!r}, but a row has only what was known before the choice: "
-            f"{some([*map(repr, self)], 'and') if self else 'nothing'}"
-        )
+        known = some([*map(repr, self)], "and") if self else "nothing"
+        raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
 
 
-def _of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
-    """A data frame or an array of probabilities, or a list of answers: arms, or probabilities by name or position."""
+def _target_of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
+    """Convert a frame or array of probabilities, or a list of answers: arms, or probabilities by name or position."""
     import pandas as pd
 
     if isinstance(table, list | tuple) and any(isinstance(answer, Mapping) for answer in table):
@@ -102,18 +100,24 @@ def _of_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Target:
     by_name = by_name and not isinstance(table.columns, pd.RangeIndex)
     try:
         array = np.asarray(table, dtype=None if hasattr(table, "__array__") else object)
-        array = array[..., 0] if array.shape[2:] == (1,) else array  # obp has an axis for positions
-        if array.ndim not in (1, 2):
+        if array.shape[2:] == (1,):  # obp has an axis for positions
+            array = array[..., 0]
+        if array.ndim == 1:
+            chosen, different = pd.factorize(array)
+        elif array.ndim == 2:
+            array = array.astype(np.float64)
+        else:
             raise ValueError(array.shape)
-        found = pd.factorize(array) if array.ndim == 1 else array.astype(np.float64)
     except (TypeError, ValueError):
         raise BadParameter(
             "policy must be a Policy, a function of a row, or an arm or probabilities for each row, got "
             + shortened(one_line(repr(table)))
         ) from None
     if array.ndim == 1:
-        return _of_choices(found[0], found[1].tolist(), log, arms)
-    return Target(_renamed([*table.columns], log, arms) if by_name else _numbered(array.shape[1], log, arms), found)
+        return _target_of_choices(chosen, different.tolist(), log, arms)
+    if by_name:
+        return Target(_renamed([*table.columns], log, arms), array)
+    return Target(_arm_names(array.shape[1], log, arms), array)
 
 
 def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:
@@ -133,7 +137,7 @@ def _in_log_order(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]
     return matched, [f"The rows of {name}= are matched to the log by index. To match by position, use .to_numpy()."]
 
 
-def _of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
+def _target_of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> Target:
     """A deterministic policy, which takes these of the ``different`` arms, (n,); -1 stands for an empty answer."""
     if (chosen < 0).any():
         raise BadParameter(f"the policy has no arm for row {chosen.argmin() + 1}: give one for every row")
@@ -145,18 +149,24 @@ def _of_choices(chosen: IntArray, different: list[Any], log: FixedLog, arms: Seq
     return Target(_renamed(different, log, arms), (chosen[:, None] == np.arange(len(different))).astype(np.float64))
 
 
-def _of_served(policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None) -> Target:
+def _target_of_policy(
+    policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None
+) -> Target:
+    """Compute or simulate the probabilities of a `Policy` in each row of the log."""
     problem = policy.problem
     n = len(log.rows)
     if problem.n_places is not None or problem.budgets is not None:
         raise BadParameter("a Policy with slates or budgets cannot be evaluated: use one that chooses single arms")
-    names = _numbered(problem.n_arms, log, arms, problem.arm_names)
+    names = _arm_names(problem.n_arms, log, arms, problem.arm_names)
     contexts, remarks = _in_log_order(contexts, log, "contexts")
     if contexts is None:
         contexts = _contexts_for(policy, log)
-    elif (got := len(contexts) if isinstance(contexts, Sized) else 1) != n:
-        raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
-    draws = int(np.clip(ALL_DRAWS // n, *DRAWS)) if draws is None else draws
+    else:
+        got = len(contexts) if isinstance(contexts, Sized) else 1
+        if got != n:
+            raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
+    if draws is None:
+        draws = int(np.clip(ALL_DRAWS // n, *DRAWS))
     if policy.t:
         remarks.append(
             f"The policy has played {count(policy.t, 'round')}. If it learnt from rows of this log, the estimates are "
@@ -171,7 +181,7 @@ def _of_served(policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contex
 
 
 def _contexts_for(policy: Policy, log: FixedLog) -> Any:
-    """What the policy would have been given for the rows of the log."""
+    """Return the context of each row of the log, in the form that the policy takes."""
     context = policy.problem.context
     if context is None or context.features is not None:
         return len(log.rows)
@@ -179,7 +189,9 @@ def _contexts_for(policy: Policy, log: FixedLog) -> Any:
         return log.rows
     if log.contexts is not None and log.contexts.shape[1] == context.n_features and not context.per_arm:
         return log.contexts
-    shape = (len(log.rows), context.n_features, *[policy.problem.n_arms] * context.per_arm)
+    shape: tuple[int, ...] = (len(log.rows), context.n_features)
+    if context.per_arm:
+        shape += (policy.problem.n_arms,)
     raise BadParameter(f"the policy takes arrays, not the rows of this log: pass contexts= with the shape {shape}")
 
 
@@ -187,10 +199,10 @@ def _renamed(answers: list[Any], log: FixedLog, arms: Sequence[Any] | None) -> l
     """The arms that a policy names, or their entries of ``arms`` if it gives their numbers."""
     if arms is None or not {*answers} <= {*range(len(arms))}:
         return answers
-    return [_numbered(len(arms), log, arms)[int(number)] for number in answers]
+    return [_arm_names(len(arms), log, arms)[int(number)] for number in answers]
 
 
-def _numbered(
+def _arm_names(
     n_arms: int, log: FixedLog, arms: Sequence[Any] | None, own: Sequence[str] | None = None
 ) -> Sequence[Any]:
     """The names of the arms 0..K-1: as given, or else where the log and the policy's ``own`` names leave no doubt."""

@@ -72,7 +72,9 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
     money = {SIGNS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(MONEY, cell)}
     if "" in units and any(unit.lower() in FACTORS for unit in units):  # 980 beside 1.2 k
         return None
-    return numbers if max(len(units - {"", "%"}), len(marks - {None}), len(money)) <= 1 else None
+    if len(units - {"", "%"}) > 1 or len(marks - {None}) > 1 or len(money) > 1:
+        return None
+    return numbers
 
 
 def value_of(number: Number, decimal: str) -> float:
@@ -84,6 +86,7 @@ def value_of(number: Number, decimal: str) -> float:
 
 
 def _number(cell: str) -> Number | None:
+    """Parse one cell; None if it is no number."""
     match = NUMBER.fullmatch(unicodedata.normalize("NFKC", cell).translate(TYPED).strip())
     if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None
@@ -99,7 +102,9 @@ def _number(cell: str) -> Number | None:
         return Number(sign, digits, *rest, unclear=True)
     marks = [letter for letter in digits if letter in ".,"]
     decimal = marks[-1] if marks and marks.count(marks[-1]) == 1 else None
-    whole, _, after = digits.partition(decimal) if decimal else (digits, "", "")
+    whole, after = digits, ""
+    if decimal:
+        whole, _, after = digits.partition(decimal)
     grouped = GROUPED.fullmatch(whole)
     if (whole and not whole.isdecimal() and not grouped) or (after and not after.isdecimal()):
         return None

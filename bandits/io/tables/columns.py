@@ -52,7 +52,8 @@ class _Numbers:
 
         values = np.full(len(self.cells) + 1, np.nan)
         texts = self.cells[self.plain].astype(str)
-        texts = texts.str.replace("." if decimal == "," else ",", "", regex=False).str.replace(",", ".", regex=False)
+        thousands = "." if decimal == "," else ","
+        texts = texts.str.replace(thousands, "", regex=False).str.replace(",", ".", regex=False)
         values[:-1][self.plain] = pd.to_numeric(texts)
         for k in np.flatnonzero(~self.plain):
             cell = self.cells.iloc[k]
@@ -60,7 +61,9 @@ class _Numbers:
                 values[k] = value_of(self.read[cell], decimal) if isinstance(cell, str) else cell
         column = values[self.codes]
         whole = not any(number.decimal or number.exponent or number.unit == "%" for number in self.read.values())
-        return column.astype(np.int64) if whole and (column % 1 == 0).all() else column
+        if whole and (column % 1 == 0).all():
+            return column.astype(np.int64)
+        return column
 
 
 def cleaned(
@@ -93,7 +96,7 @@ def cleaned(
     written = {}
     for name, numbers in numeric.items():
         unclear = numbers.unclear
-        mark = numbers.mark or decimal or elsewhere or _usual(separator, numbers)
+        mark = numbers.mark or decimal or elsewhere or _usual_decimal(separator, numbers)
         if mark is None:
             continue
         if unclear and decimal is None and (numbers.mark is None or separator == numbers.mark):
@@ -147,12 +150,14 @@ def _read(column: Any) -> tuple[Any, _Numbers | None, tuple[str, str] | None]:
     typed = [word for word in words[~texts] if not is_missing(word)]
     read = numbers_in([*words[texts & ~plain], *_examples(words[plain].astype(str))])
     if read is None or not (read or typed) or any(not isinstance(cell, int | float) for cell in typed):
-        return column, None, _alike(words[texts].dropna()) if len(words) <= MOST_CHOICES else None
+        if len(words) > MOST_CHOICES:
+            return column, None, None
+        return column, None, _near_duplicates(words[texts].dropna())
     return column, _Numbers(codes, words, plain, read), None
 
 
 def _examples(plain: Any) -> Iterator[str]:
-    """Of some plain cells, the first of each of the `KINDS`."""
+    """Yield the first plain cell of each of the `KINDS`."""
     for kind in KINDS:
         if plain.empty:
             return
@@ -161,7 +166,7 @@ def _examples(plain: Any) -> Iterator[str]:
         plain = plain[~of_kind]
 
 
-def _alike(words: Iterable[str]) -> tuple[str, str] | None:
+def _near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
     """Two words that differ in nothing but letter case, width, spaces or a point at the end."""
     seen: dict[str, str] = {}
     for word in words:
@@ -171,15 +176,16 @@ def _alike(words: Iterable[str]) -> tuple[str, str] | None:
     return None
 
 
-def _usual(separator: str, numbers: _Numbers) -> str | None:
-    """What a number such as 1,250 or 1.250 most likely means beside a separator of columns; None: ask."""
+def _usual_decimal(separator: str, numbers: _Numbers) -> str | None:
+    """Return the likely decimal mark of a number such as 1,250, by the separator of columns; None means ask."""
     unclear = numbers.unclear
     if unclear is None or separator == ",":
         return "."
     if "," in unclear or not separator:
         return None
     if separator == ";":  # where decimals have commas, points stand between thousands of whole numbers
-        return "," if any(number.digits.isdecimal() for number in numbers.read.values()) else None
+        has_whole_numbers = any(number.digits.isdecimal() for number in numbers.read.values())
+        return "," if has_whole_numbers else None
     return "."
 
 
@@ -210,4 +216,6 @@ def _plain(column: Any) -> Any:
         if kind == "datetime":  # perhaps of several time zones
             column = column.map(lambda time: time.replace(tzinfo=None), na_action="ignore")
         return pd.to_datetime(column.astype(object))
-    return column.astype(object).infer_objects() if kind == "string" else column
+    if kind == "string":
+        return column.astype(object).infer_objects()
+    return column

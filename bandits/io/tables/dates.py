@@ -70,7 +70,8 @@ def readings_of(cells: Any) -> list[Any]:
         orders = [order for order in orders if order != "mdy"]  # those who write points put the day first
     if "ymd" in orders and len(orders) > 1:  # 26/05/01: the year is first only if that end changes less
         years = {order: len(np.unique(days[order].astype("datetime64[Y]"))) for order in orders}
-        orders = ["ymd"] if years.pop("ymd") < min(years.values()) else list(years)
+        years_if_first = years.pop("ymd")
+        orders = ["ymd"] if years_if_first < min(years.values()) else list(years)
     different = {days[order].tobytes(): days[order] for order in orders}
     time = _time_of_day(parts)
     return [reading[codes] + time for reading in different.values()]
@@ -124,7 +125,9 @@ def _date(text: str, order: str) -> date:
             words.insert(order.index("d") if named else 2, "1")
     if len(words) != 3:
         raise ValueError(text)
-    part = dict(zip("ymd" if len(words[0]) == 4 and words[0].isdecimal() else order, words, strict=True))
+    if len(words[0]) == 4 and words[0].isdecimal():
+        order = "ymd"
+    part = dict(zip(order, words, strict=True))
     year = int(part["y"])
     if len(part["y"]) == 2:
         year += 2000 if year < 69 else 1900  # as POSIX has it

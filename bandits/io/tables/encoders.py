@@ -113,9 +113,8 @@ def _model(name: str, files: str | None) -> Encode:
         raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
     library = import_of_extra("sentence_transformers", "text")
     logging = import_of_extra("transformers", "text").logging
-    build = partial(
-        library.SentenceTransformer, str(folder) if folder.is_dir() else name, device="cpu", trust_remote_code=False
-    )
+    source = str(folder) if folder.is_dir() else name
+    build = partial(library.SentenceTransformer, source, device="cpu", trust_remote_code=False)
     had_bars = logging.is_progress_bar_enabled()
     logging.disable_progress_bar()
     try:
@@ -184,11 +183,13 @@ class _Model:
 
 
 def _checked(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:
-    """What a user's function makes of the texts, as finite numbers (n, m)."""
+    """Call a user's encoder, and check that it returns finite numbers (n, m)."""
     result = function(list(texts))
     got = f"{result!r:.60}"
     with suppress(TypeError, ValueError):
-        vectors = np.asarray(result.toarray() if hasattr(result, "toarray") else result, dtype=np.float64)
+        if hasattr(result, "toarray"):  # a sparse matrix
+            result = result.toarray()
+        vectors = np.asarray(result, dtype=np.float64)
         if vectors.ndim == 2 and len(vectors) == len(texts) and np.isfinite(vectors).all():
             return vectors
         got = f"the shape {vectors.shape}" if np.isfinite(vectors).all() else "NaN or infinity"

@@ -77,7 +77,8 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
         raise ValueError("the arms of an event cannot be told apart: give each a tag, or a feature 'id'")
     usual, n = offers[k].most_common(1)[0]
     remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
-    remarks += [f"told arms apart by {list(NAMINGS)[k]}, and left out their other features"] if k else []
+    if k:
+        remarks.append(f"told arms apart by {list(NAMINGS)[k]}, and left out their other features")
     if n < n_events:
         arms = f"the same {len(usual)} arms" if usual else "all arms"
         remarks.append(f"took the {n:,} of {n_events:,} visitors who could see {arms}: others had another choice")
@@ -96,7 +97,11 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
         frame["reward"] = 1 - frame["reward"]
     elif costs:
         frame["reward"] = 0.0 - frame["reward"]
-    context = {f"{name}_of_visitor" if name in frame else name: column for name, column in features.named().items()}
+    context = {}
+    for name, column in features.named().items():
+        if name in frame:  # a feature may be called "reward"
+            name = f"{name}_of_visitor"
+        context[name] = column
     frame = pd.DataFrame({**frame, **context})
     if pdrop.min() < pdrop.max():
         frame = frame[_thinned(pdrop, frame["action"].factorize()[0])].reset_index(drop=True)
@@ -107,7 +112,7 @@ def frame_of_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> t
 
 
 def _thinned(pdrop: Any, arm: Any) -> Any:
-    """Which events to keep so that each was as likely to remain as those with the largest ``pdrop``.
+    """Return a mask of the events to keep, so that each was as likely to remain as those with the largest ``pdrop``.
 
     An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This
     is a systematic sample, in a seeded random order within each arm and pdrop.
@@ -154,7 +159,7 @@ class _Columns:
 
 
 def _name(features: Sequence[Feature]) -> str:
-    """What an arm is called: its id, its only feature, or all of them."""
+    """Name an arm by its id, by its only feature, or by all of them."""
     for key in ("_tag", "id"):
         if values := [feature.value for feature in features if feature.name == key]:
             return " ".join(dict.fromkeys(map(str, values)))

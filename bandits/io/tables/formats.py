@@ -50,7 +50,7 @@ class Raw(NamedTuple):
 
 
 def unpacked(content: bytes) -> bytes:
-    """What a compressed file holds; any other as it is.
+    """Decompress a file; any other file is returned as it is.
 
     Raises:
         ValueError: An archive holds several files, or one that does not fit into the memory.
@@ -89,7 +89,9 @@ def raw_table(content: bytes, decimal: str | None) -> Raw:
     if is_workbook(content):
         return _first_sheet(content)
     content, encoding = in_utf8(content)
-    remarks = [] if encoding is None else [f"read its letters as {encoding}"]
+    remarks = []
+    if encoding is not None:
+        remarks.append(f"read its letters as {encoding}")
     if is_arff(content):
         frame, nominal = frame_of_arff(content)
         return Raw(frame, remarks=remarks, schema=Schema(categories=tuple(nominal)))
@@ -116,7 +118,9 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
         frame = next((sheet.cells for sheet in sheets_of(content)[0].values() if len(sheet.cells)), None)
     elif (frame := _columnar(content)) is None:
         return rows_of_text(in_utf8(content)[0])
-    rows = [] if frame is None else frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
+    if frame is None:
+        return []
+    rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
 
@@ -175,9 +179,13 @@ def _first_sheet(content: bytes) -> Raw:
     """The first visible sheet with a table, of several columns if there is one. A remark names the others."""
     sheets, hidden = sheets_of(content)
     tables = raw_sheets(sheets)
+    if not tables and hidden:
+        raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
     if not tables:
-        raise ValueError("no sheet holds a table" + (f", unless the hidden '{hidden[0]}': unhide it" if hidden else ""))
+        raise ValueError("no sheet holds a table")
     first = min(tables, key=lambda name: tables[name].frame.shape[1] == 1)
     others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
-    remarks = [f"read the sheet '{first}', and left out {', '.join(others)}"] if others else []
-    return tables[first]._replace(remarks=[*remarks, *tables[first].remarks])
+    if not others:
+        return tables[first]
+    remark = f"read the sheet '{first}', and left out {', '.join(others)}"
+    return tables[first]._replace(remarks=[remark, *tables[first].remarks])

@@ -25,10 +25,13 @@ def frame_of_json(content: bytes) -> tuple[Any, list[str]]:
         tables = [name for name, part in data.items() if isinstance(part, list) and part and isinstance(part[0], dict)]
         if len(tables) > 1:
             remarks.append(f"read the list '{tables[0]}', and left out {', '.join(map(repr, tables[1:]))}")
-        data = data[tables[0]] if tables else data
-    if isinstance(data, list) and not all(isinstance(record, dict) for record in data):
+        if tables:
+            data = data[tables[0]]
+    if not isinstance(data, list):
+        return pd.DataFrame(data), remarks
+    if not all(isinstance(record, dict) for record in data):
         raise ValueError('its list holds other things than records: write each row as {"name": value, ...}')
-    return pd.json_normalize(data) if isinstance(data, list) else pd.DataFrame(data), remarks
+    return pd.json_normalize(data), remarks
 
 
 def _lines(content: bytes) -> Any:

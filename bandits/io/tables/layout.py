@@ -83,9 +83,11 @@ def unique(names: Sequence[str]) -> list[str]:
     taken: list[str] = []
     for c, name in enumerate(names):
         name = name or f"Unnamed: {c}"
+        candidate = name
         again = 0
-        while (candidate := f"{name}.{again}" if again else name) in taken:
+        while candidate in taken:
             again += 1
+            candidate = f"{name}.{again}"
         taken.append(candidate)
     return taken
 
@@ -113,12 +115,13 @@ def rows_of_data(frame: Any) -> tuple[Any, list[str]]:
     remarks: list[str] = []
     for r in np.flatnonzero(rows)[:1:-1]:
         cells = [cell for cell in frame.iloc[r].dropna() if not is_empty(cell)]
-        first = str(cells[0]).strip() if cells else ""
-        note = len(cells) == 1 and filled.any().sum() > 2
-        if cells and not note and first.strip(" :").casefold() not in TOTALS:
-            break
+        if cells:
+            first = str(cells[0]).strip()
+            is_note = len(cells) == 1 and filled.any().sum() > 2
+            if not is_note and first.strip(" :").casefold() not in TOTALS:
+                break
+            remarks.append(f"left out the line '{shortened(first, 60)}'")
         rows[r] = False
-        remarks += [f"left out the line '{shortened(first, 60)}'"] if cells else []
     return rows, remarks[::-1]
 
 

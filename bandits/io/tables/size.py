@@ -26,7 +26,7 @@ def check_size(size: int, cells: int = 0) -> None:
 
 
 def out_of_memory() -> str:
-    """What to say where memory ran out all the same."""
+    """Return the message for a `MemoryError` that the check did not foresee."""
     return (
         f"ran out of memory, of which this process may use {memory() / 1e9:.1f} GB: use fewer rows, or only the "
         "columns that you need"

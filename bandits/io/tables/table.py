@@ -69,12 +69,12 @@ class Table:
         """Names of all columns but these."""
         columns = self.frame.columns
         left_out = {name for name in names if name in columns}
-        alike = {_same(name) for name in names if name is not None and name not in left_out}
-        return [name for name in columns if name not in left_out and _same(name) not in alike]
+        alike = {_match_key(name) for name in names if name is not None and name not in left_out}
+        return [name for name in columns if name not in left_out and _match_key(name) not in alike]
 
     def is_empty(self, name: str) -> bool:
         """Whether the file has this column, but no value in it."""
-        return name not in self.frame.columns and _same(name) in map(_same, self.empty)
+        return name not in self.frame.columns and _match_key(name) in map(_match_key, self.empty)
 
     def find(self, name: str) -> str:
         """The name of a column as the frame has it; letter case, spaces and underscores may differ."""
@@ -82,10 +82,12 @@ class Table:
             return name
         if self.is_empty(name):
             raise BadParameter(f"{self.name}: column '{name}' is empty")
-        matches = [str(column) for column in self.frame.columns if _same(column) == _same(name)]
+        matches = [str(column) for column in self.frame.columns if _match_key(column) == _match_key(name)]
         if len(matches) == 1:
             return matches[0]
-        names = ", ".join(map(str, self.frame.columns[:10])) + ", ..." * (len(self.frame.columns) > 10)
+        names = ", ".join(map(str, self.frame.columns[:10]))
+        if len(self.frame.columns) > 10:
+            names += ", ..."
         if not self.named:
             raise BadParameter(
                 f"{self.name} has no column '{name}': its first line holds data, not names. Put a line of names above "
@@ -112,7 +114,9 @@ class Table:
         name = self.find(name)
         if name in self.written:
             return self.written[name]
-        return self.labels[name]() if name in self.labels else self.frame[name]
+        if name in self.labels:
+            return self.labels[name]()
+        return self.frame[name]
 
     def rows(self, wanted: Any) -> Table:
         """The table with only the rows where ``wanted`` is true."""
@@ -144,8 +148,9 @@ class Table:
         column = self.column(name)
         where = f"{self.name}: column '{name}'"
         if is_words(column):
-            unclear = _unclear(column) if whole else None
-            decimal = None if unclear is None else "." if "," in unclear else ","
+            decimal = None
+            if whole and (unclear := _unclear(column)):  # its mark stands between thousands
+                decimal = "." if "," in unclear else ","
             column = cleaned(column.to_frame("x"), decimal, "")[0]["x"]
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
@@ -156,12 +161,18 @@ class Table:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
         except (TypeError, ValueError) as error:
             raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
-        bad = np.flatnonzero(~np.isfinite(values) if empty is None else np.isinf(values))
+        if empty is None:
+            bad = np.flatnonzero(~np.isfinite(values))
+        else:
+            bad = np.flatnonzero(np.isinf(values))
+            values = np.where(np.isnan(values), empty, values)
         if bad.size:
             value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
-            remedy = ": fill in or remove such rows, or leave the column out" if what == "features" else ""
-            raise BadParameter(f"{where}, row {bad[0] + 1} is {value}, expected a finite number{remedy}")
-        return values if empty is None else np.where(np.isnan(values), empty, values)
+            message = f"{where}, row {bad[0] + 1} is {value}, expected a finite number"
+            if what == "features":
+                message += ": fill in or remove such rows, or leave the column out"
+            raise BadParameter(message)
+        return values
 
     def vectors(self, name: str) -> FloatArray:
         """A column of lists of numbers, such as an embedding, (n, d); or of `numbers`, (n, 1)."""
@@ -248,8 +259,8 @@ def as_text(cell: Any) -> str:
     return str(cell).removesuffix(".0") if isinstance(cell, float) else str(cell)
 
 
-def _same(name: Any) -> str:
-    """What names have in common that people take for the same."""
+def _match_key(name: Any) -> str:
+    """Normalise a name for matching: letter case, spaces and punctuation are ignored."""
     text = unicodedata.normalize("NFKC", str(name)).casefold()
     return "".join(letter for letter in text if letter.isalnum()) or text
 
@@ -261,10 +272,11 @@ def _unclear(column: Any) -> str | None:
 
 
 def _what_is_wrong(column: Any, what: str) -> str:
-    """Why a column of texts is not one of numbers."""
+    """Explain why a column of texts cannot be read as numbers."""
     if unclear := _unclear(column):
+        mark = "comma" if "," in unclear else "point"
         return (
-            f"holds {unclear}, whose {'comma' if ',' in unclear else 'point'} may be a decimal mark or a thousands "
+            f"holds {unclear}, whose {mark} may be a decimal mark or a thousands "
             "separator. Add --decimal , or --decimal . (in Python decimal=)"
         )
     cells = [cell for cell in column.unique() if not is_missing(cell)]

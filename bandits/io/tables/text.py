@@ -28,7 +28,7 @@ def frame_of_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str]:
 
 
 def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Callable[[int], Any] | None]:
-    """What `frame_of_text` gives, and a function that reads the column of a number again, as texts.
+    """Return the result of `frame_of_text`, and a function that reads a column again as texts, by its number.
 
     Cells are numbers where they can be nothing else. Beside commas, a point is a decimal point.
 
@@ -38,14 +38,17 @@ def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Cal
     import pandas as pd
 
     hint = re.match(rb"sep=(.)\s*?\r?\n", content)  # a first line for Excel
-    content = content[hint.end() :] if hint else content
+    if hint:
+        content = content[hint.end() :]
     if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):  # of Google Analytics: more lines than many a table has
         frame, below, separator, again = parse_text(content[notes.end() :], decimal)
         remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
         return frame, replace(below, remarks=(remark, *below.remarks)), separator, again
     sample = content[:SAMPLE].decode(errors="ignore")
     lines = list(io.StringIO(sample, newline=""))
-    lines = lines[: MOST_ROWS if len(content) <= SAMPLE else min(MOST_ROWS, max(1, len(lines) - 1))]
+    if len(content) > SAMPLE and len(lines) > 1:
+        lines.pop()  # the sample ends inside it
+    lines = lines[:MOST_ROWS]
     quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
     separator = hint[1].decode() if hint else _separator(lines, quote)
     rows, ends = _rows(lines, separator, quote)
@@ -54,19 +57,22 @@ def parse_text(content: bytes, decimal: str | None) -> tuple[Any, Head, str, Cal
     head = head_of(rows)
     if head is None:
         raise ValueError("it is empty")
-    begin = len("".join(lines[: ends[head.first - 1] if head.first else 0]).encode())
+    lines_above = ends[head.first - 1] if head.first else 0
+    begin = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
     if not re.compile(rb"\S").search(content, begin):
         return pd.DataFrame(columns=range(len(head.names))), head, separator, None
     check_size(len(content), content.count(b"\n") * (width - 1))
     read = partial(_read_csv, content, begin, separator, quote, width)
+    mark = "." if separator == "," and decimal != "," else NO_DECIMAL
     try:
-        # With low_memory, parts of a column may differ: 1 here, "1" there.
-        frame = read(decimal="." if separator == "," and decimal != "," else NO_DECIMAL, low_memory=False)
+        frame = read(decimal=mark, low_memory=False)  # with low_memory, parts of a column may differ: 1 here, "1" there
     except pd.errors.ParserError as error:
         if "out of memory" in str(error):
             raise MemoryError from error
-        raise ValueError(OPEN_QUOTE if "EOF inside string" in str(error) else MORE_CELLS) from error
+        if "EOF inside string" in str(error):
+            raise ValueError(OPEN_QUOTE) from error
+        raise ValueError(MORE_CELLS) from error
     if frame.iloc[:, len(head.names) :].select_dtypes("number").notna().any(axis=None):
         raise ValueError(MORE_CELLS)
 
@@ -104,7 +110,7 @@ def rows_of_text(content: bytes) -> list[tuple[int, list[str]]]:
 
 
 def _separator(lines: Sequence[str], quote: str) -> str:
-    """What cuts most lines into the same number of cells."""
+    """Detect the separator: the one that cuts most lines into the same number of cells."""
 
     def share(separator: str) -> float:
         widths = [len(row) for row in _rows(lines, separator, quote)[0] if any(row)]
@@ -118,7 +124,8 @@ def _separator(lines: Sequence[str], quote: str) -> str:
 
 def _rows(lines: Iterable[str], separator: str, quote: str) -> tuple[list[list[str]], list[int]]:
     """Cells of each row, and the number of lines that were read after it."""
-    lines = (line.strip(" ") for line in lines) if separator == " " else lines
+    if separator == " ":
+        lines = (line.strip(" ") for line in lines)
     reader = csv.reader(lines, delimiter=separator, quotechar=quote, skipinitialspace=True)
     rows = []
     ends = []
@@ -138,4 +145,4 @@ def _are_quoted(rows: Sequence[Sequence[str]]) -> bool:
 def _without_quotes(content: bytes) -> bytes:
     """Lines of which each was put in quotes as a whole, without these."""
     rows = csv.reader(io.StringIO(content.decode(), newline=""))
-    return "\n".join(row[0] if len(row) == 1 else ",".join(row) for row in rows).encode()
+    return "\n".join(",".join(row) for row in rows).encode()

@@ -16,7 +16,7 @@ WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
 
 
 def in_utf8(content: bytes) -> tuple[bytes, str | None]:
-    """The same text in UTF-8 without a mark at the beginning, and the encoding that it had if that was a guess.
+    """Recode a text to UTF-8 without a byte order mark; also return its encoding, if that was a guess.
 
     Raises:
         ValueError: It is no text, or not all of it.
@@ -41,17 +41,22 @@ def _recoded(content: bytes) -> tuple[bytes, str | None]:
     modern = [line for line in lines if _is_utf8(line)]
     old = [line for line in lines if not _is_utf8(line)]
     if len(modern) < len(old):
-        encoding = _guess(content if len(content) <= SAMPLE and not modern else _spread(old))
-        words = set(WORD.findall(_spread(old).decode(encoding, errors="replace")))
-        if words.isdisjoint(WORD.findall(_spread(modern).decode())):  # else UTF-8 is no accident
+        sample = content if len(content) <= SAMPLE and not modern else _sample_of(old)
+        encoding = _guess(sample)
+        words = set(WORD.findall(_sample_of(old).decode(encoding, errors="replace")))
+        if words.isdisjoint(WORD.findall(_sample_of(modern).decode())):  # else UTF-8 is no accident
             return _decoded(content, encoding)
     else:
-        encoding = _guess(_spread(old))
-    encoding = "Windows-1252" if codecs.lookup(encoding).name == "utf-8" else encoding
-    parts = (line if _is_utf8(line) else line.decode(encoding, "replace").encode() for line in content.splitlines(True))
-    return b"".join(
-        parts
-    ), f"UTF-8, and as {encoding} in line {_line(content, content.find(old[0]))} and others like it"
+        encoding = _guess(_sample_of(old))
+    if codecs.lookup(encoding).name == "utf-8":
+        encoding = "Windows-1252"
+    recoded = []
+    for line in content.splitlines(keepends=True):
+        if not _is_utf8(line):
+            line = line.decode(encoding, "replace").encode()
+        recoded.append(line)
+    first_old = _line(content, content.find(old[0]))
+    return b"".join(recoded), f"UTF-8, and as {encoding} in line {first_old} and others like it"
 
 
 def _is_utf8(content: bytes) -> bool:
@@ -64,7 +69,7 @@ def _is_utf8(content: bytes) -> bool:
     return True
 
 
-def _spread(lines: list[bytes]) -> bytes:
+def _sample_of(lines: list[bytes]) -> bytes:
     """A sample of lines from the first to the last."""
     return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE + 1]) + b"\n"
 

@@ -52,8 +52,9 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     if column.dtype.kind == "M":
         return [column.dt.tz_localize(None)]
     if column.dtype.kind in "iuf":
-        times = _of_numbers(column, dated) if column.notna().any() else None
-        return [] if times is None else [times]
+        if column.notna().any() and (times := _times_of_numbers(column, dated)) is not None:
+            return [times]
+        return []
     try:
         codes, cells = pd.factorize(column)
     except TypeError:  # lists
@@ -77,7 +78,7 @@ def time_readings(column: Any, *, dated: bool = False) -> list[Any]:
     return sorted((pd.Series(times, column.index, name=column.name) for times in rows), key=lambda t: t.max() - t.min())
 
 
-def _of_numbers(column: Any, dated: bool) -> Any:
+def _times_of_numbers(column: Any, dated: bool) -> Any:
     """Times from 20260501, and, below a name that says so, from Unix times and the serial numbers of spreadsheets."""
     import pandas as pd
 

@@ -28,7 +28,10 @@ def read_wabbit(lines: Sequence[str]) -> Iterator[Event | str]:
     """Single lines ``arm:cost:probability | features``, or a line for each arm, with an empty one between events."""
     several = _has_line_for_each_arm(lines)
     for block in _blocks(lines):
-        yield from [_of_block(block)] if several else map(_of_line, block)
+        if several:
+            yield _event_of_block(block)
+        else:
+            yield from map(_event_of_line, block)
 
 
 def _blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
@@ -52,7 +55,7 @@ def _is_shared(text: str) -> bool:
 
 
 def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
-    """What stands before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
+    """Parse the part before the features: the arms listed, (arm, cost, probability) of those shown, and the tag."""
     head = line[1].partition("|")[0]
     words = head.split()
     tag = ""
@@ -71,7 +74,8 @@ def _head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
     return [str(int(word.partition(":")[0])) for word in words], shown, tag
 
 
-def _only(shown: Sequence[Any], line: Line) -> Any:
+def _single_label(shown: Sequence[Any], line: Line) -> Any:
+    """Return the one label of an event."""
     if len(shown) > 1:
         raise ValueError(
             f"the event in line {line[0]} has {len(shown)} labels, expected one. Put an empty line between events that "
@@ -80,16 +84,16 @@ def _only(shown: Sequence[Any], line: Line) -> Any:
     return shown[0]
 
 
-def _of_line(line: Line) -> Event | str:
+def _event_of_line(line: Line) -> Event | str:
     listed, shown, _ = _head(line)
     if not shown:
         return UNLABELLED
     arms = tuple(Arm(tag=arm) for arm in listed) if len(listed) > 1 else ()
-    arm, cost, probability = _only(shown, line)
+    arm, cost, probability = _single_label(shown, line)
     return Event(features_in(line[1].partition("|")[2]), arm, cost, probability, arms)
 
 
-def _of_block(block: Sequence[Line]) -> Event | str:
+def _event_of_block(block: Sequence[Line]) -> Event | str:
     context: list[Feature] = []
     arms: list[Arm] = []
     shown: list[tuple[int, float, float]] = []
@@ -103,7 +107,7 @@ def _of_block(block: Sequence[Line]) -> Event | str:
         arms.append(Arm(tuple(features), tag))
     if not shown:
         return UNLABELLED
-    index, cost, probability = _only(shown, block[0])
+    index, cost, probability = _single_label(shown, block[0])
     return Event(context, index, cost, probability, tuple(arms))
 
 
@@ -112,7 +116,9 @@ def features_in(text: str) -> list[Feature]:
     features = []
     for part in text.split("|"):
         words = part.split()
-        namespace, _, factor = (words.pop(0) if words and not part[0].isspace() else "").partition(":")
+        namespace = factor = ""
+        if words and not part[0].isspace():  # a namespace stands right behind its bar
+            namespace, _, factor = words.pop(0).partition(":")
         scale = float(factor or 1)
         for word in words:
             name, colon, value = word.partition(":")
@@ -120,8 +126,11 @@ def features_in(text: str) -> list[Feature]:
                 number = scale * float(value) if colon else scale
             except ValueError:
                 features.append(Feature(namespace, name, value, True))
+                continue
+            if colon or factor:
+                features.append(Feature(namespace, name, number, False))
             else:
-                features.append(Feature(namespace, name, number, False) if colon or factor else _word(namespace, name))
+                features.append(_word(namespace, name))
     return features
 
 
@@ -130,7 +139,9 @@ def _word(namespace: str, word: str) -> Feature:
     name, equals, value = word.partition("=")
     if not equals:
         return Feature(namespace, name, True, True)
-    return Feature(namespace, name, float(value) if re.fullmatch(SPELT_BY_NUMBER, value) else value, True)
+    if re.fullmatch(SPELT_BY_NUMBER, value):
+        return Feature(namespace, name, float(value), True)
+    return Feature(namespace, name, value, True)
 
 
 def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
@@ -138,14 +149,18 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
     for number, line in enumerate(lines, start=1):
         try:
             if line.strip():
-                yield _of_object(json.loads(line))
+                yield _event_of_json(json.loads(line))
         except (ValueError, LookupError, TypeError, AttributeError) as error:
-            why = error.msg if isinstance(error, json.JSONDecodeError) else error
-            why = f"{error} is missing" if isinstance(error, KeyError) else why
+            if isinstance(error, json.JSONDecodeError):
+                why = error.msg
+            elif isinstance(error, KeyError):
+                why = f"{error} is missing"
+            else:
+                why = str(error)
             raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
 
 
-def _of_object(event: dict[str, Any]) -> Event | str:
+def _event_of_json(event: dict[str, Any]) -> Event | str:
     if "_outcomes" in event:
         raise ValueError("it has several slots, which are not supported")
     if "_label_cost" not in event:
@@ -163,14 +178,18 @@ def _of_object(event: dict[str, Any]) -> Event | str:
     probability = float(event["_label_probability"])
     if "_multi" not in context:
         return Event(features, str(event["_label_Action"]), cost, probability, pdrop=pdrop)
-    arms = tuple(
-        Arm((*([Feature("", "_tag", arm["_tag"], True)] if "_tag" in arm else []), *_flat(arm)))
-        for arm in context["_multi"]
-    )
+    arms = tuple(map(_arm_of_json, context["_multi"]))
     index = event["_labelIndex"] if "_labelIndex" in event else event["_label_Action"] - 1
     if not 0 <= index < len(arms):
         raise ValueError(f"it shows the arm with index {index} of {len(arms)}")
     return Event(features, index, cost, probability, arms, pdrop)
+
+
+def _arm_of_json(arm: dict[str, Any]) -> Arm:
+    features = list(_flat(arm))
+    if "_tag" in arm:
+        features.insert(0, Feature("", "_tag", arm["_tag"], True))
+    return Arm(tuple(features))
 
 
 def _flat(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
@@ -188,5 +207,7 @@ def _flat(data: Any, namespace: str = "", name: str = "") -> Iterator[Feature]:
         yield from (Feature(namespace, f"{name} {i}", value, False) for i, value in enumerate(data))
     elif data == 1 and "=" in name:
         yield _word(namespace, name)
+    elif data is False:
+        yield Feature(namespace, name, 0.0, True)
     elif data is not None:
-        yield Feature(namespace, name, float(data) if data is False else data, isinstance(data, str | bool))
+        yield Feature(namespace, name, data, isinstance(data, str | bool))

@@ -60,13 +60,14 @@ def sheets_of(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
             name: pd.read_excel(file, name, header=None, dtype=object, keep_default_na=False, na_values=[""])
             for name in visible
         }
-    sheets = {
-        name: Sheet(frame, None if percent is None else np.zeros(frame.shape, bool)) for name, frame in frames.items()
-    }
-    for name, rows, columns in percent or ():
+    hidden = [sheet.name for sheet in listed if sheet.name not in visible]
+    if percent is None:
+        return {name: Sheet(frame, None) for name, frame in frames.items()}, hidden
+    sheets = {name: Sheet(frame, np.zeros(frame.shape, bool)) for name, frame in frames.items()}
+    for name, rows, columns in percent:
         if name in sheets:
             sheets[name].percent[rows, columns] = True
-    return sheets, [sheet.name for sheet in listed if sheet.name not in visible]
+    return sheets, hidden
 
 
 def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
@@ -79,11 +80,14 @@ def _percent_in_xlsx(archive: zipfile.ZipFile) -> Cells:
     own = styles.iterfind("{*}numFmts/{*}numFmt")
     formats = BUILT_IN_PERCENT | {f.get("numFmtId") for f in own if "%" in LITERAL.sub("", f.get("formatCode", ""))}
     percent = {str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats}
+    if not percent:
+        return
     paths = {link.get("Id"): link.get("Target", "") for link in links}
-    for sheet in book.iterfind("{*}sheets/{*}sheet") if percent else ():
+    for sheet in book.iterfind("{*}sheets/{*}sheet"):
         path = paths[_attribute(sheet, "id")]
+        path = path[1:] if path.startswith("/") else f"xl/{path}"
         r = 0
-        for row in _elements(archive, path[1:] if path.startswith("/") else f"xl/{path}", "row"):
+        for row in _elements(archive, path, "row"):
             r = int(row.get("r", r + 1))
             c = 0
             for cell in row:
