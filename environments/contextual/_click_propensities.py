@@ -137,7 +137,7 @@ def _groups(column: FloatArray) -> IntArray:
     group: IntArray = np.searchsorted(np.unique(np.quantile(column, (0.25, 0.5, 0.75))), column, side="left")
     if group.any():
         return group
-    return (column > column.min()).astype(np.int64)
+    return np.asarray(column > column.min(), dtype=np.int64)
 
 
 def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int) -> _Bet:
