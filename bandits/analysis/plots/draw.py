@@ -36,7 +36,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "learners": draw_learners,
     "cost": draw_cost,
 }
-_OF_POPULATIONS = ("messages", "spreading")
+_MULTI_AGENT = ("messages", "bits", "spreading")
 
 
 def draw(
@@ -122,13 +122,10 @@ def taken(choice: str) -> list[str]:
 
 def kinds_for(opened: Log) -> list[str]:
     """Kinds of figures that fit a run."""
-    special: dict[str, Any] = dict.fromkeys(
-        _OF_POPULATIONS, any(facts.n_learners is not None for facts in opened.cells)
-    )
-    assigned = [facts for facts in opened.cells if facts.assignment]  # elsewhere these two are on request
-    special["bits"] = bool(assigned)
-    special["learners"] = any(facts.learners > 1 for facts in assigned)
-    special["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
+    fits = dict.fromkeys(_MULTI_AGENT, any(facts.n_learners is not None for facts in opened.cells))
+    fits["learners"] = any(facts.learners > 1 for facts in opened.cells)
+    fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
     groups = by_environment(opened.cells).values()
-    special["difference"] = any(len(g) > 1 for g in groups) and all(len({f.noise for f in g}) == 1 for g in groups)
-    return [kind for kind in KINDS if special.get(kind, True)]
+    paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
+    fits["difference"] = paired and any(len(group) > 1 for group in groups)
+    return [kind for kind in KINDS if fits.get(kind, True)]

@@ -63,12 +63,13 @@ def upper_line(agent: str, i: int) -> dict[str, Any]:
 
 
 def constants(bounds: Sequence[Bound]) -> str:
-    """The constants that the legend has letters for."""
-    known = [(f"C{'′' * k}", bound.constant) for k, bound in enumerate(bounds) if not np.isnan(bound.constant)]
-    parts = [
-        f"{letter} = {constant:.4g}" if constant else f"{letter} = 0: o(ln t) can be had" for letter, constant in known
-    ]
-    return ", ".join(parts)
+    """Values of the constants that the legend has letters for, such as "C = 25, C′ = 40"."""
+    known = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
+    text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in known.items())
+    # A lower bound of 0 promises no agent, and says nothing at all beside a positive one.
+    if known and len(known) == len(bounds) and not any(known.values()):
+        return f"{text}: the bound allows o(ln t)"
+    return text
 
 
 def no_ratio(facts: CellInfo) -> str:

@@ -184,17 +184,22 @@ class Log(Records):
     def dataset(self) -> Any:
         """Return the log files as a `pyarrow.dataset.Dataset`, with the column ``cell``, for your own queries.
 
-        It contains what is finished now. If two runs share replications, it contains both copies.
+        It contains what is finished now. If two runs share replications, it contains both copies. A column that only
+        some files have, such as ``answer`` of a best-arm agent, is null in the rows of the others.
 
         Raises:
             RunFolderError: The log is in memory, or nothing is finished.
         """
-        from pyarrow import dataset
+        from pyarrow import dataset, unify_schemas
 
         wanted = {source.cell for facts in self.cells for source in facts.sources}
         datasets = [rows for folder in self.folders if (rows := folder.dataset(wanted)) is not None]
         if not datasets:
             raise RunFolderError(self.why_empty())
+        # Left alone, pyarrow takes the columns of the first file, and silently drops those of the others.
+        of_files = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
+        schema = unify_schemas([*of_files, datasets[0].schema]).remove_metadata()
+        datasets = [rows.replace_schema(schema) for rows in datasets]
         return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
 
     summary = summaries.summary

@@ -90,29 +90,30 @@ def summary_rows(
         values, interval = _mean(log, facts, column, t, level, method)
         known = facts.bound if column == "regret" else None
         bound = NAN if known is None else facts.bound_at(t)
-        rows.append(
-            _named(facts)
-            | {
-                "t": t,
-                "replications": facts.block * len(values),
-                column: float(interval.mean),
-                "low": float(interval.low),
-                "high": float(interval.high),
-                "sd": _sd(log, facts, column, t, values),
-                "median": float(np.median(values)) if len(values) else NAN,
-                "bound": bound,
-                "bound_name": None if known is None else known.name,
-                **_over_bound(interval, bound),
-                "run_steps_per_s": facts.horizon / facts.seconds,
-            }
-            | ({"failure": failures.get(facts.cell, (None, None))[1]} if failures else {})
-        )
+        row = _named(facts) | {
+            "t": t,
+            "replications": facts.block * len(values),
+            column: float(interval.mean),
+            "low": float(interval.low),
+            "high": float(interval.high),
+            "sd": _sd(log, facts, column, t, values),
+            "median": float(np.median(values)) if len(values) else NAN,
+        }
+        for metric in metrics:
+            if metric == column:
+                continue
+            row |= dict.fromkeys((metric, f"{metric}_low", f"{metric}_high"), NAN)
+            if metric == facts.metric:
+                row |= _over_bound(_mean(log, facts, metric, t, level, method)[1], 1.0, metric)
         if normalised:
-            rows[-1] |= _over_bound(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
-        for metric in (metric for metric in metrics if metric != column):
-            own = _mean(log, facts, metric, t, level, method)[1] if metric == facts.metric else None
-            ends = map(float, (own.mean, own.low, own.high) if own else (NAN, NAN, NAN))
-            rows[-1] |= zip((metric, f"{metric}_low", f"{metric}_high"), ends, strict=True)
+            row |= _over_bound(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
+        row["bound"] = bound
+        row["bound_name"] = None if known is None else known.name
+        row |= _over_bound(interval, bound)
+        row["run_steps_per_s"] = facts.horizon / facts.seconds
+        if failures:
+            row["failure"] = failures.get(facts.cell, (None, None))[1]
+        rows.append(row)
     return rows
 
 

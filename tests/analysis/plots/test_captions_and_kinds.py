@@ -1,0 +1,36 @@
+"""A caption claims no more than the bounds say, and a run is offered every figure that it can draw."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from bandits import agent, environment, simulate
+from bandits.analysis.plots import draw, kinds_for
+from bandits.analysis.plots.theory import constants
+from bandits.analysis.results.log import Log
+from bandits.protocol import Bound
+
+
+@pytest.mark.parametrize(
+    ("values", "caption"),
+    [
+        ([2.5, 0.0], "C = 2.5, C′ = 0"),
+        ([0.0, 4.0], "C = 0, C′ = 4"),
+        ([0.0], "C = 0: the bound allows o(ln t)"),
+        ([], ""),
+    ],
+)
+def test_only_bounds_that_are_all_zero_allow_less_than_logarithmic_regret(values, caption):
+    assert constants([Bound("lower bound", np.array([value])) for value in values]) == caption
+
+
+def test_a_run_that_does_not_store_the_bandits_of_its_learners_has_all_multi_agent_figures():
+    team = environment("collaborative", n_learners=4, means=[[0.2, 0.5, 0.8]], network="ring")
+    log = simulate(team, agent("gosine"), horizon=50, replications=2, extras=("learners",))
+    stored = Log([replace(facts, assignment=()) for facts in log.cells], log._reader)
+    for kind in ("bits", "learners"):
+        assert kind in kinds_for(stored)
+        assert draw(stored, kind).axes
