@@ -12,13 +12,13 @@ READY_DOCS := $(VENV)/.ready-docs
 help:  ## say what there is
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
 
-quickstart: $(READY)  ## install into .venv, run the first experiment, print its table
-	@if [ -f results/quickstart/run.json ]; then \
-	  echo "== quickstart: continuing results/quickstart =="; \
-	  $(BIN)/bandits resume results/quickstart --report || $(BIN)/bandits run quickstart --report; \
+quickstart: $(READY)  ## install into .venv, run the tour of the three core settings, print its tables
+	@if [ -f results/tour/run.json ]; then \
+	  echo "== tour: continuing results/tour =="; \
+	  $(BIN)/bandits resume results/tour --report || $(BIN)/bandits run tour --report; \
 	else \
-	  echo "== quickstart: half a minute on two cores =="; \
-	  $(BIN)/bandits run quickstart --report --out results/quickstart; \
+	  echo "== tour: about a minute on two cores, compilation included =="; \
+	  $(BIN)/bandits run tour --report --out results/tour; \
 	fi
 
 test: lint types unit  ## install into .venv, then lint, types and all tests

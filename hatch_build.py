@@ -24,7 +24,7 @@ INSTALL = """## Install and run
 
 ```sh
 pip install {name}
-bandits run quickstart --report    # plays 12 agents on 2 environments, prints a table and writes a report
+bandits run tour --report    # plays the three core settings, prints their tables and writes a report
 ```
 
 You need Python 3.11 or newer.

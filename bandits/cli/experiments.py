@@ -67,7 +67,9 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
     declared = declared.smoked() if changes.smoke else declared
     declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
     if changes.environment:
-        declared = declared.replace(environments=_environments(changes.environment, declared.environments))
+        environments = _environments(changes.environment, declared.environments)
+        agents = [spec for spec in declared.agents if any(map(spec.meets, environments))]
+        declared = declared.replace(environments=environments, agents=agents or declared.agents)
     declared = _with_parameters(choose_agents(declared, changes.agents), changes)
     flags = {"pulls": changes.pulls, "learners": changes.per_learner, "trace": changes.trace}
     extras = tuple(name for name, wanted in flags.items() if wanted)

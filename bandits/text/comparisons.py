@@ -97,7 +97,7 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
 
 
 def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
-    """Who won a run, and how sure that is, in one sentence; empty where nobody can know.
+    """Name the winners of a run and how sure that is, in one sentence; empty if no agents can be compared.
 
     Args:
         chances: Of each environment, how likely each agent's mean is the best; see `bandits.Log.best`.
@@ -119,12 +119,16 @@ def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: flo
     if not won:
         leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
         return f"No agent won clearly on any {of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
+    least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
+    sure = f"at least {math.floor(100 * least)} % sure"
+    unclear = len(ranked) - won.total()
+    rest = f"; on {unclear} no agent won clearly" if unclear else ""
+    appearances = Counter(agent for agents in ranked for agent, _ in agents)
+    if max(appearances.values()) == 1:  # "won on 1 of 3" would suggest that an agent lost on the others
+        return f"Winners, each on its own environment: {', '.join(won)}; {sure}{rest}."
     wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
     wins[0] += f" {of}"
-    least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
-    sure = f"(at least {math.floor(100 * least)} % sure)"
-    unclear = len(ranked) - won.total()
-    return f"{', '.join(wins)} {sure}{f'; on {unclear} no agent won clearly' * bool(unclear)}."
+    return f"{', '.join(wins)} ({sure}){rest}."
 
 
 def gain_text(gain: Mapping[str, Any]) -> str:

@@ -22,6 +22,11 @@ def test_the_readme_opens_with_its_two_commands():
     assert re.findall(r"^make (\w+)", first, flags=re.M) == ["quickstart", "test"]
 
 
+def test_the_first_screen_shows_the_figure_of_what_make_quickstart_runs():
+    assert "bandits run tour --report --out results/tour" in (ROOT / "Makefile").read_text()
+    assert "(docs/figures/tour.png)" in README.partition("## First example")[0]
+
+
 def test_the_readme_is_short():
     assert len(README) < 8_000
 

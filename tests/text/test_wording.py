@@ -35,6 +35,8 @@ def test_a_run_says_in_one_sentence_who_won_and_how_sure_that_is():
     several = {"w": clear, "x": clear, "y": {"a": 0.97, "b": 0.03}, "z": close}
     assert re.match("b won on 2 of 4 .* a won on 1.*at least 9\\d %.* 1 no agent", who_won(several, "regret"))
     assert re.match("No agent won.* b leads on 2", who_won({"x": close, "y": close}, "regret"))
+    apart = who_won({"x": {"a": 1.0, "b": 0.0}, "y": {"c": 0.0, "d": 1.0}}, "regret")
+    assert apart == "Winners, each on its own environment: a, d; at least 99 % sure."
     assert who_won({"x": alone}, "regret") == who_won({"x": {"a": math.nan, "b": math.nan}}, "regret") == ""
 
 

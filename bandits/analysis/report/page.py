@@ -13,6 +13,7 @@ from ...text.comparisons import sequential_note, who_won
 from ...text.html import Html, html, joined
 from ...text.numbers import number
 from ...text.wording import count
+from ..results.cells import by_environment
 from ..results.grouping import grouped
 from ..results.identification import answer_tables, answering
 from ..results.log import Log
@@ -20,6 +21,7 @@ from ..results.pairs import MANY_PAIRS
 from ..results.several_runs import facts_together
 from ..results.tables import environment_notes, too_good
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
+from .about import about_agents, about_environment, primer
 from .again import again, again_each
 from .charts import MOST_AGENTS, chart_data
 from .document import as_list, document, header, images, notes, section, trouble
@@ -57,6 +59,7 @@ def build_page(
     body = [
         _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
         *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
+        primer(opened),
         *results,
         *notes([EXPLAINED, *environment_notes(opened.cells), *too_good(summary, opened.cells)]),
         *notes([] if drawn is opened else [f"Figures show the best {MOST_AGENTS} agents."]),
@@ -108,29 +111,41 @@ def _answers(opened: Log) -> list[Html]:
 def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]) -> list[Html]:
     column = opened.column()
     pairs = grouped(_pairs(opened), lambda pair: pair.environment)
+    cells = by_environment(opened.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]
         mine = summary["environment"] == name
         rows = summary[mine & ~stopped if (mine & ~stopped).any() else mine]
         first = rows.iloc[0]
-        here = pairs.get(name)
         played = rows[rows["replications"] > 0]
         order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
-        compared = html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(here, order)) if here else ""
+        size = f"T = {first.t:,}"
+        if not np.isnan(first.bound):
+            size += f"; {first.bound_name} (asymptotic): {number(first.bound)}"
         parts.append(
             html(
-                '<section class=environment id="environment-{k}"><h2>{name}</h2><p>T = {t}{bound}</p>'
+                '<section class=environment id="environment-{k}"><h2>{name}</h2>{setting}{agents}<p>{size}</p>'
                 '<div class=curves data-environment="{k}"></div>{results}{compared}</section>',
                 k=k,
                 name=name,
-                t=f"{first.t:,}",
-                bound="" if np.isnan(first.bound) else f"; {first.bound_name} (asymptotic): {number(first.bound)}",
+                setting=about_environment(cells[name][0]),
+                agents=about_agents(cells[name]),
+                size=size,
                 results=result_table(rows, column),
-                compared=compared,
+                compared=_comparisons(pairs.get(name, []), order),
             )
         )
     return parts
+
+
+def _comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
+    """The paired comparisons of an environment: a sentence for a single pair, and otherwise their matrix."""
+    if not pairs:
+        return Html()
+    if pairs[0].family == 1:
+        return html("<h3>Paired comparison</h3><p>{line}</p>", line=pairs[0].line)
+    return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
 
 
 def _with_growth_and_chance(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:

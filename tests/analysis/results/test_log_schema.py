@@ -117,8 +117,9 @@ def make_runs(bandits, plugin):
     mine = plugin(BROKEN)
     study = plugin(
         "from bandits import Experiment, agent, environment\n"
-        "E = Experiment(name='titled', environments=[environment('gaussian', means=[1, 0]).named('easy')],\n"
-        "    agents=[agent('ucb1').named('ours'), agent('moss')], horizon=30, replications=200)\n",
+        "easy = environment('gaussian', means=[1, 0]).named('easy').in_group('a')\n"
+        "E = Experiment(name='titled', environments=[easy],\n"
+        "    agents=[agent('ucb1').named('ours'), agent('moss').in_group('a')], horizon=30, replications=200)\n",
         "titled.py",
     )
     small = ("--smoke", "--horizon", 50, "--backend", "serial", "--quiet")

@@ -1,0 +1,68 @@
+"""Explanations in the report for a reader who has not seen the docs: its terms, environments and agents."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...registry import Kind, find
+from ...text.html import Html, html, joined
+from ..results.cells import CellInfo
+from ..results.log import Log
+from .document import fold
+
+MOST_UNFOLDED = 4  # descriptions of more agents would push the curves off the screen
+_ITEM = "<li><code>{name}</code>: {text}</li>"
+
+_ROUNDS = "In each of T rounds, an agent chooses an arm of the environment and gets a random reward."
+_REGRET = "Its regret is the expected reward that it has lost so far against the best choices, so lower is better."
+_REPLICATIONS = (
+    "A replication is one independent simulation; curves and tables give the mean of all, with its interval."
+)
+_BOUND = (
+    "A lower bound is the least regret that theory allows in the long run, for an agent that works on all instances."
+)
+
+
+def primer(opened: Log) -> Html:
+    """Define the terms that this page uses, in one paragraph."""
+    sentences = [_ROUNDS]
+    if opened.column() == "regret":
+        sentences.append(_REGRET)
+    sentences.append(_REPLICATIONS)
+    if any(facts.bound is not None for facts in opened.cells):
+        sentences.append(_BOUND)
+    return html("<p class=primer>{text}</p>", text=" ".join(sentences))
+
+
+def about_environment(facts: CellInfo) -> Html:
+    """Describe the environment of a cell; empty for one from a plug-in that is not loaded."""
+    summary = _summary("environment", facts.environment_name)
+    if not summary:
+        return Html()
+    if facts.n_learners is not None:
+        summary += f" Regret is the sum over its {facts.n_learners:,} learners."
+    return html("<p>{summary}</p>", summary=summary)
+
+
+def about_agents(cells: Sequence[CellInfo]) -> Html:
+    """List the algorithms that play an environment, each once and with its summary."""
+    summaries = {facts.agent_name: _agent_summary(facts) for facts in cells}
+    items = [html(_ITEM, name=name, text=text) for name, text in summaries.items() if text]
+    if not items:
+        return Html()
+    listed = html("<ul class=about>{items}</ul>", items=joined(items))
+    return listed if len(items) <= MOST_UNFOLDED else fold(f"The {len(items)} algorithms", listed)
+
+
+def _agent_summary(facts: CellInfo) -> str:
+    summary = _summary("agent", facts.agent_name)
+    entry = find("agent", facts.agent_name)
+    if entry is not None and facts.n_learners is not None and not entry.abilities.plays_population:
+        summary += " Each learner runs its own copy, without messages."
+    return summary
+
+
+def _summary(kind: Kind, name: str) -> str:
+    """Return the first line of the docstring of a registered agent or environment, as plain text."""
+    entry = find(kind, name)
+    return "" if entry is None else entry.summary.replace("`", "")

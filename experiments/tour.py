@@ -1,0 +1,97 @@
+"""A tour of the three core settings: side information, multi-agent and contextual bandits.
+
+Each setting has one instance, played by the agent that we recommend and by a control: a simple agent that no
+other simple one beat when we tried them. All agents have their defaults. ``make quickstart`` runs this.
+
+The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
+everywhere: Thompson sampling is enough on most small feedback graphs, gossip loses if few learners share a bandit, and
+LinUCB with a tuned ``alpha`` comes close to the self-tuning one. On wheels with a narrower rim, that one sometimes
+misses a large reward for good. The page of each setting has more results.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from bandits import Experiment, agent, environment, register_experiment, run_as_script
+from bandits.simulation.specs import Spec
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+    from bandits import Log
+
+ENVIRONMENTS: list[Spec] = []
+AGENTS: list[Spec] = []
+
+
+def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec) -> None:
+    """Add an instance, and the two agents that play it and no other."""
+    ENVIRONMENTS.append(instance.named(title).in_group(title))
+    AGENTS.append(recommended.named(f"{recommended.label} (recommended)").in_group(title))
+    AGENTS.append(control.named(f"{control.label} (control)").in_group(title))
+
+
+_add_setting(
+    "Side information: a poor arm reveals all 24 arms",
+    environment("gaussian_side_observations", means=[0.5, 1.0] + [0.8] * 22, graph="revealing"),
+    recommended=agent("lp_thompson"),
+    control=agent("pooled_thompson"),  # uses every observation, but never plays an arm for what it reveals
+)
+_add_setting(
+    "Multi-agent: 12 learners on 2 bandits",
+    environment("collaborative", n_learners=12, n_bandits=2, n_arms=24),
+    recommended=agent("gossip"),
+    control=agent("thompson_beta"),  # each learner on its own, without messages
+)
+_add_setting(
+    "Contextual: 2 features decide which arm is best",
+    environment("wheel", delta=0.5),
+    recommended=agent("linucb_auto"),
+    control=agent("linucb_disjoint"),  # textbook LinUCB; greedy play is not significantly better
+)
+
+
+def figures(log: Log) -> Iterator[tuple[str, Figure]]:
+    """Draw the regret in each setting, side by side: the figure of the README."""
+    from bandits.analysis.plots.figure import Figure
+
+    settings = list(dict.fromkeys(cell.environment for cell in log.cells))
+    figure = Figure(figsize=(3.9 * len(settings), 3.4), layout="constrained")
+    for setting, panel in zip(settings, figure.subplots(1, len(settings), squeeze=False)[0], strict=True):
+        cells = log.select(environments=[setting]).cells
+        for cell in cells:
+            curve = log.curve(cell)
+            (line,) = panel.plot(curve.t, curve.mean, label=cell.agent, linewidth=2)
+            low, high = curve.mean - curve.half_width, curve.mean + curve.half_width
+            panel.fill_between(curve.t, low, high, color=line.get_color(), alpha=0.2, linewidth=0)
+        first = cells[0]
+        if first.bound is not None:
+            panel.plot(first.checkpoints, first.bound.at(first.checkpoints), "k--", label="lower bound (asymptotic)")
+        panel.set_title(setting.replace(": ", "\n", 1), fontsize=11)
+        panel.set_xlabel("round")
+        panel.set_ylabel("regret" if first.n_learners is None else "regret of all learners")
+        panel.set_xlim(0, first.horizon)
+        panel.set_ylim(0, 1.35 * panel.get_ylim()[1])  # room for the legend
+        panel.legend(loc="upper left", frameon=False, fontsize=9)
+        panel.spines[["top", "right"]].set_visible(False)
+    yield "tour", figure
+
+
+EXPERIMENT = register_experiment(
+    Experiment(
+        name="tour",
+        summary="The three core settings, each with the recommended agent and the strongest simple control.",
+        environments=ENVIRONMENTS,
+        agents=AGENTS,
+        horizon=10_000,
+        replications=64,
+        seed=1,
+        smoke={"horizon": 300, "replications": 8},
+        figures=figures,
+    )
+)
+
+if __name__ == "__main__":
+    run_as_script(EXPERIMENT)
