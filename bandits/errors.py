@@ -10,11 +10,11 @@
     │   │   └── DamagedPart   a log file of a run is truncated or was changed
     │   ├── PolicyFileError   a policy file is invalid or damaged, or an agent cannot be saved
     │   └── NotLogged         the log does not contain what a table or figure needs
-    ├── BackendLost           the Ray cluster died during a run; the run ends as if interrupted
+    ├── BackendLost           the Ray cluster died during a run, which can be resumed: exit status 1
     ├── StoreError            a file could not be written during a run: exit status 1
     └── PlayError             an agent or environment failed while playing: exit status 1
 
-    FailureWarning            some cells of a run failed; the others are complete
+    FailureWarning            some cells of a run failed, or its cluster was lost
 
 Messages say what was wrong (with the value), what was expected, and what to do.
 """
@@ -128,7 +128,7 @@ class PlayError(BanditsError):
 
 
 class FailureWarning(UserWarning):
-    """Some cells of a run failed, so its tables are incomplete."""
+    """Some cells of a run failed, or its cluster was lost, so its tables are incomplete."""
 
 
 def in_one_line(error: BaseException, limit: int = 300) -> str:

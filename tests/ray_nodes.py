@@ -14,14 +14,16 @@ class Nodes:
     """A cluster that a process of its own keeps, until the end of a ``with`` statement.
 
     Args:
+        head_cpus: Cores of the head; every other node has one.
         environment: Environment variables of the cluster.
     """
 
-    def __init__(self, **environment: str) -> None:
+    def __init__(self, head_cpus: int = 1, **environment: str) -> None:
         self._folder = tempfile.TemporaryDirectory(prefix="ray")  # a short name: sockets lie there
-        environment = os.environ | QUIET | {"RAY_TMPDIR": self._folder.name} | environment
+        own = {"RAY_TMPDIR": self._folder.name, "RAY_raylet_start_wait_time_s": "300"}  # a busy machine starts slowly
+        environment = os.environ | QUIET | own | environment
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
-        self._process = subprocess.Popen([sys.executable, __file__], env=environment, **pipes)
+        self._process = subprocess.Popen([sys.executable, __file__, str(head_cpus)], env=environment, **pipes)
         self.pid, self.address = self._process.pid, self._process.stdout.readline().strip()
 
     def __enter__(self) -> Nodes:
@@ -48,7 +50,7 @@ class Nodes:
         assert self._process.stdout.readline() == f"{what}\n"
 
 
-def serve() -> None:
+def serve(head_cpus: int) -> None:
     """Start a head, say its address, and do what each line of the standard input says."""
     from ray.cluster_utils import Cluster
 
@@ -56,7 +58,7 @@ def serve() -> None:
 
     leave_out_api_server()
     size = {"num_cpus": 1, "object_store_memory": 80 * 2**20, "node_ip_address": "127.0.0.1"}
-    cluster = Cluster(initialize_head=True, head_node_args=size | {"include_dashboard": False})
+    cluster = Cluster(initialize_head=True, head_node_args=size | {"include_dashboard": False, "num_cpus": head_cpus})
     nodes = [cluster.head_node]
     print(cluster.address, flush=True)
     for line in sys.stdin:
@@ -70,4 +72,4 @@ def serve() -> None:
 
 
 if __name__ == "__main__":
-    serve()
+    serve(int(sys.argv[1]))

@@ -31,7 +31,7 @@ def conclude(
     more: Mapping[str, Any] | None = None,
     figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = None,
 ) -> None:
-    """Print what came out and where it lies; exit 1 if something failed, 130 if it was interrupted.
+    """Print what came out and where it lies; exit 1 if a cell failed or the cluster was lost, 130 after Ctrl-C.
 
     Args:
         finished: The run.
@@ -44,7 +44,9 @@ def conclude(
     is_search = "tuned" in facts
     looks = " --until-separated" if "sequential" in facts else ""
     remedy = remedy or f"bandits resume {shlex.quote(finished.place)}{looks}"
-    if finished.interrupted:
+    if finished.lost is not None:
+        remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
+    elif finished.interrupted:
         remark(f"interrupted; finished parts are kept. Continue with: {remedy}")
     if is_search and not (finished.interrupted or display.as_json):
         _print_search(finished.place)
@@ -87,9 +89,9 @@ def conclude(
         remark(f"{len(finished.failures)} task(s) failed; {complete}{waiting} Fix the cause, then run: {remedy}")
         for failure in finished.failures:
             remark(f"  {failure}")
-    if finished.interrupted:
+    if finished.interrupted and finished.lost is None:
         raise typer.Exit(130)
-    if finished.failures:
+    if finished.interrupted or finished.failures:
         raise typer.Exit(1)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import signal
 import time
+import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
@@ -15,7 +16,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from ..errors import BanditsError, RunFolderError, StoreError
+from ..errors import BanditsError, FailureWarning, RunFolderError, StoreError
 from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder, warn_of_failures
 from ..io.store.run_json import SCHEMA_VERSION
@@ -49,6 +50,7 @@ class Run:
         interrupted: True if the run was stopped early.
         wall_s: Duration of this call in seconds.
         waiting: Keys of cells that did not run, because a cell that they need failed.
+        lost: If the run was stopped by the loss of its Ray cluster, the reason; else None.
     """
 
     place: str
@@ -57,6 +59,7 @@ class Run:
     interrupted: bool
     wall_s: float
     waiting: Sequence[str] = ()
+    lost: str | None = None
 
 
 def start(
@@ -292,7 +295,11 @@ class _Writer:
                 self._note_the_end(outcome, begun)
                 write_timing(outcome, now=True)
         _log.info("run %s: %s after %.1f s", folder.place, facts["status"], facts["wall_s"])
-        return Run(folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting)
+        if outcome.lost is not None:  # a script would otherwise take the finished parts for the whole run
+            warnings.warn(f"{outcome.lost}. Continue with: bandits resume {folder.place}", FailureWarning, stacklevel=3)
+        return Run(
+            folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting, outcome.lost
+        )
 
     def _note_the_end(self, outcome: Outcome, begun: float) -> None:
         self.facts.update(

@@ -57,8 +57,9 @@ class Outcome:
         notes: Lines that jobs wanted to be read.
         devices: Devices and versions of torch that were used, as words.
         waiting: Keys of jobs that did not run, because one that they need failed.
-        interrupted: Whether Ctrl-C (or a termination signal) ended it early.
+        interrupted: Whether it ended early: by Ctrl-C, a termination signal, or the loss of its cluster.
         backend: Backend that ran the last task.
+        lost: Why its cluster cannot go on; None if that did not end it.
     """
 
     failures: list[Failure] = field(default_factory=list)
@@ -68,6 +69,7 @@ class Outcome:
     waiting: list[str] = field(default_factory=list)
     interrupted: bool = False
     backend: str = "none"
+    lost: str | None = None
 
 
 def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str, dict[str, float]]:
@@ -119,7 +121,7 @@ def run_jobs(
                     for job in source(settled):
                         queue.add(job)
     except BackendLost as error:
-        progress.say(str(error))
+        outcome.lost = str(error)
         outcome.interrupted = True
     except KeyboardInterrupt:
         outcome.interrupted = True

@@ -19,6 +19,7 @@ from ray_nodes import QUIET, Nodes
 
 from bandits import agent, load_plugin
 from bandits.cli.experiments import find_experiment
+from bandits.errors import FailureWarning
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
 from bandits.scheduler import task_queue
@@ -122,7 +123,8 @@ def test_machines_join_a_cluster_leave_and_are_lost(study, tmp_path, tries, tall
         assert (same, moving.steps) == (True, []), (run.failures, moving.parts)
         # workers play on for a moment without a head, which may be enough for so short a run
         lose_head = Upheaval(lambda: nodes.kill(0), lambda: time.sleep(5))
-        beheaded = start(experiment, tmp_path / "beheaded", settings, lose_head)
+        with pytest.warns(FailureWarning, match="bandits resume"):
+            beheaded = start(experiment, tmp_path / "beheaded", settings, lose_head)
     assert (beheaded.interrupted, beheaded.failures) == (True, [])
     resume(beheaded.place, Settings("serial"))
     same = rows(beheaded.place, experiment) == rows(tmp_path / "whole", experiment)

@@ -35,12 +35,13 @@ def test_the_jobs_for_slurm_lead_to_a_figure_although_one_of_them_never_ran(band
     def job(script: str, **slurm: str) -> None:
         environment = os.environ | {"HOME": str(tmp_path), "SLURM_CPUS_PER_TASK": "1"} | slurm
         smaller = FILES[script].replace("--replications 2000", "--smoke --only ucb1 --replications 30")
+        smaller = smaller.replace('/20"', '/3"')
         lines = subprocess.run(["sh", "-c", smaller], env=environment, capture_output=True, text=True, check=True)
         for line in lines.stdout.splitlines():
             assert bandits(*line.split()).code == 0, line
 
-    for number in "13":
-        job("study.sbatch", SLURM_ARRAY_TASK_ID=number, SLURM_ARRAY_TASK_COUNT="3")
+    job("study.sbatch", SLURM_ARRAY_TASK_ID="1", SLURM_ARRAY_TASK_COUNT="3")
+    job("study.sbatch", SLURM_ARRAY_TASK_ID="3", SLURM_ARRAY_TASK_COUNT="1")  # submitted alone, by --array=3
     job("finish.sbatch")
     assert load("results/whole").summary()["replications"].tolist() == [30, 30]
     assert (tmp_path / "regret.png").exists()

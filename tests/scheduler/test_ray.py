@@ -7,16 +7,17 @@ import os
 import socket
 import time
 from multiprocessing import Pipe
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 from small_study import STUDY
 
-from bandits.errors import BackendLost, UsageError
+from bandits.errors import BackendLost, FailureWarning, UsageError
 from bandits.io.store.run_folder import RunFolder
-from bandits.runs import start
-from bandits.scheduler import ray_address, ray_backend
+from bandits.runs import resume, start
+from bandits.scheduler import ray_address, ray_backend, ray_relay
 from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
@@ -118,6 +119,39 @@ def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
     assert relay.recv() == "a task"
 
 
+def test_a_lost_head_is_noticed_while_results_still_arrive(port, monkeypatch):
+    """Workers play on without a head for as long as Ray has leased them."""
+    talkative = SimpleNamespace(poll=lambda seconds: True, recv=lambda: "a line")
+    monkeypatch.setattr(ray_backend, "_PULSE_S", 0.0)
+    monkeypatch.setattr(ray_backend, "_PATIENCE_S", 0.0)
+    pipe = ray_backend._RelayPipe(talkative, port.address)
+    assert pipe.receive() == "a line"
+    time.sleep(0.02)
+    with pytest.raises(BackendLost, match=port.address):
+        pipe.receive()
+
+
+def test_a_lost_cluster_is_a_failure_of_one_line_and_no_ctrl_c(bandits, port, monkeypatch):
+    port.listen()
+    monkeypatch.setattr(ray_backend._RelayPipe, "receive", Mock(side_effect=BackendLost("the head is gone")))
+    monkeypatch.setattr(ray_backend, "start_process", lambda *how, **there: (Mock(), Mock()))
+    study = "--environment", "bernoulli(means=[0.4,0.6])", "--agents", "uniform", "--horizon", 5, "--quiet"
+    lost = bandits("run", *study, "--ray-address", port.address, "--out", "run")
+    assert lost.code == 1
+    assert lost.err == "error: the head is gone; finished parts are kept. Continue with: bandits resume run\n"
+    with pytest.warns(FailureWarning, match="the head is gone.*bandits resume"):
+        assert resume("run", Settings(ray_address=port.address)).lost == "the head is gone"
+    assert bandits("resume", "run", "--backend", "serial").code == 0
+
+
+def test_ray_knows_the_settings_that_end_connections_to_lost_nodes(ray):
+    """Ray ignores a variable that it does not know; a run would then wait for minutes after a node is lost."""
+    library = Path(ray._raylet.__file__).read_bytes()
+    for name in ("RAY_grpc_client_keepalive_time_ms", "RAY_grpc_client_keepalive_timeout_ms"):
+        assert name.encode() in library
+    assert 60_000 < int(ray_backend._ENVIRONMENT["RAY_grpc_client_keepalive_time_ms"]) < 90_000
+
+
 @pytest.fixture
 def ray():
     return pytest.importorskip("ray")
@@ -126,8 +160,8 @@ def ray():
 def test_a_task_that_was_late_is_tried_again_if_its_machine_was_lost(ray):
     """Its time includes the wait for a core. A time limit ends the worker, and not the machine."""
     late, since = Task(None, 0, 10, limit=1.0), time.monotonic() - 2
-    assert ray_backend._failure(ray, ray.exceptions.NodeDiedError("it has gone"), late, since).died
-    ended = ray_backend._failure(ray, ray.exceptions.WorkerCrashedError(), late, since)
+    assert ray_relay._failure(ray, ray.exceptions.NodeDiedError("it has gone"), late, since).died
+    ended = ray_relay._failure(ray, ray.exceptions.WorkerCrashedError(), late, since)
     assert not ended.died and "--task-timeout" in ended.cause
 
 
@@ -138,14 +172,14 @@ def test_a_machine_without_the_package_is_named(ray):
 ray.exceptions.RaySystemError: System error: No module named 'bandits.scheduler'
 ModuleNotFoundError: No module named 'bandits.scheduler'"""
     error = ray.exceptions.RayTaskError("execute_on_node", message, ModuleNotFoundError())
-    lost = ray_backend._failure(ray, error, Task(None, 0, 10), 0.0)
+    lost = ray_relay._failure(ray, error, Task(None, 0, 10), 0.0)
     assert isinstance(lost, BackendLost)
     assert str(lost).startswith("10.0.0.3 lacks")
 
 
 def test_a_machine_with_another_version_plays_nothing():
     """It may play differently, and nobody would see it."""
-    lost, _ = ray_backend.execute_on_node("a task", ray_backend.NOTHING, "0.0.1")
+    lost, _ = ray_relay.execute_on_node("a task", ray_backend.NOTHING, "0.0.1")
     assert isinstance(lost, BackendLost)
     assert __version__ in str(lost) and "0.0.1" in str(lost)
 

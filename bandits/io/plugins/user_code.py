@@ -7,16 +7,19 @@ travel themselves, and are made in a worker when they are asked for.
 from __future__ import annotations
 
 import hashlib
+import logging
 import os
 import pickle
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...errors import UnknownName, in_one_line
+from ...errors import PluginError, UnknownName, in_one_line
 from ...registry import PLUGIN_MODULE, Entry, Kind, offer, registered
 from .files import Plugin, load_plugin, make_importable, plugins
 from .sources import Source, is_installed, loaded_modules
+
+_log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True)
@@ -58,12 +61,14 @@ class UserCode:
         definitions: What was registered without one.
         modules: Local modules that definitions may need.
         folder: The current folder, where relative names of files begin.
+        optional: Paths of the plug-ins that register nothing to play, such as the file of a study.
     """
 
     plugins: tuple[Plugin, ...] = ()
     definitions: tuple[Definition, ...] = ()
     modules: tuple[Source, ...] = ()
     folder: str = "."
+    optional: frozenset[str] = frozenset()
 
     def __bool__(self) -> bool:
         """Whether there is any."""
@@ -92,7 +97,13 @@ class UserCode:
         with suppress(OSError):  # on another machine
             os.chdir(self.folder)
         for plugin in self.plugins:
-            load_plugin(plugin)
+            try:
+                load_plugin(plugin)
+            except PluginError as error:
+                # A study may read a data frame from the driver's disk. Its cells come with the tasks all the same.
+                if plugin.path not in self.optional:
+                    raise
+                _log.info("going on without a plug-in that registers nothing to play: %s", error)
         make_importable(self.modules)
         # A pool's worker runs the script that defines them, too.
         known = {(entry.kind, entry.name) for entry in registered() if not entry.built_in}
@@ -107,9 +118,17 @@ _loaded = NOTHING
 
 
 def user_code() -> UserCode:
-    """What this process knows beyond the package, for its workers."""
+    """Collect the plug-ins and definitions of this process, for its workers."""
     defined = tuple(_packed(entry) for entry in definitions())
-    return UserCode(plugins(), defined, loaded_modules() if defined else (), str(Path.cwd()))
+    modules = loaded_modules() if defined else ()
+    optional = frozenset(plugin.path for plugin in plugins() if not _registers_players(plugin))
+    return UserCode(plugins(), defined, modules, str(Path.cwd()), optional)
+
+
+def _registers_players(plugin: Plugin) -> bool:
+    """Whether a plug-in, or a local module that it imports, has registered anything but experiments."""
+    modules = {plugin.module, *(source.module for source in plugin.sources)}
+    return any(entry.kind != "experiment" and entry.origin in modules for entry in registered())
 
 
 def definitions() -> list[Entry]:

@@ -1,0 +1,364 @@
+"""The relay: a process that hands the driver's tasks to Ray, and what it runs on the nodes.
+
+Log rows travel beside their result, not pickled inside it: a node gets its next task only when Ray has stored them, and
+each copy of them before that is time in which it waits. Input files (`bandits.io.store.driver_files`) go into Ray's
+object store, one object for each content, from which a node fetches them once, whenever it joins.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import shutil
+import signal
+import socket
+import time
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from importlib import import_module
+from pathlib import Path
+from pickle import PickleBuffer
+from typing import Any
+
+import numpy as np
+
+from ..checkout import CHECKOUT
+from ..errors import BackendLost, UsageError
+from ..io.plugins.user_code import UserCode
+from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
+from ..version import __version__
+from .ray_address import NoRayHere, use_token
+from .tasks import Result, Task
+from .worker import execute_in_time
+
+RAY_DIED = "Ray has died, and its running tasks are lost"
+_NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C stops the run and keeps finished parts"
+_CORES_AGAIN = "a node has joined the Ray cluster: going on"
+_LOOK_S = 1.0  # between two looks at the size of the cluster
+_MOST_MISSES = 10  # files that a job may ask for in vain: one that reads its own temporary files would ask for ever
+
+
+@dataclass(frozen=True)
+class Unfinished:
+    """A task that has stopped because it needs a file of the driver."""
+
+    task: Task
+    request: FileRequest
+
+
+@dataclass(frozen=True)
+class Delivery:
+    """The driver's answer to the `FileRequest` with this key; without content if it has no such file."""
+
+    key: str
+    content: bytes | None
+
+
+def relay(connection: Any, address: str | None, workers: int, code: UserCode) -> None:
+    """Connect to Ray, and serve the driver until it closes the connection.
+
+    Args:
+        connection: Pipe to the driver.
+        address: Address of a cluster; None starts a Ray on this machine.
+        workers: CPUs of such a Ray.
+        code: User code that each worker must load.
+    """
+    ray = import_module("ray")
+    outbox = _Outbox(connection)
+    _leave_current_folder()
+    own_folder = None
+    try:
+        own_folder = _start(ray, address, workers)
+        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver's business, too: it closes the connection
+        dispatcher = _Dispatcher(ray, outbox, workers, code, on_cluster=address is not None)
+        while True:
+            dispatcher.watch_resources()
+            if not connection.poll(_LOOK_S):
+                continue
+            message = connection.recv()
+            if isinstance(message, Delivery):
+                dispatcher.files.put(message)
+            else:
+                dispatcher.submit(message)
+    except UsageError as error:
+        outbox.send(error)
+    except (EOFError, OSError):  # the driver has what it wanted, or is gone
+        pass
+    finally:
+        outbox.close()  # it may still read rows in the memory of Ray
+        ray.shutdown()
+        if own_folder is not None:  # where Ray has died, the relay does not come here, and the logs stay
+            _remove_session(Path(own_folder))
+
+
+def report_gpus(connection: Any, address: str) -> None:
+    """Send the driver the number of GPUs of a cluster's largest node, or the error that keeps us out."""
+    _leave_current_folder()
+    ray = import_module("ray")
+    try:
+        _start(ray, address, 0)
+        connection.send(max(int(node["Resources"].get("GPU", 0)) for node in ray.nodes() if node["Alive"]))
+    except UsageError as error:
+        connection.send(error)
+    finally:
+        ray.shutdown()
+
+
+class _Outbox:
+    """Messages to the driver. One thread writes them, and it is not the one with which Ray hands out tasks."""
+
+    def __init__(self, connection: Any) -> None:
+        self._connection = connection
+        self._thread = ThreadPoolExecutor(1)
+
+    def send(self, message: object, rows: Any = None) -> None:
+        """Send a message, and after it the log rows of a result; do not wait for that."""
+        with suppress(RuntimeError):  # the relay is ending
+            self._thread.submit(self._write, message, rows)
+
+    def close(self) -> None:
+        """Wait until all is written."""
+        self._thread.shutdown()
+
+    def _write(self, message: object, rows: Any) -> None:
+        with suppress(OSError):  # the driver may be gone
+            self._connection.send(message)
+            if rows is not None:
+                self._connection.send_bytes(rows)
+
+
+class _SharedFiles:
+    """The driver's files in Ray's object store, and which job reads which.
+
+    Args:
+        put: Stores an object in Ray, and returns its reference.
+    """
+
+    def __init__(self, put: Callable[[Any], Any]) -> None:
+        self._put = put
+        self._by_hash: dict[bytes, Any] = {}
+        self._by_key: dict[str, Any] = {}  # None for a file that the driver lacks
+        self._keys_of_job: dict[str, frozenset[str]] = defaultdict(frozenset)
+
+    def put(self, delivery: Delivery) -> None:
+        """Store a file, unless another with the same content is there."""
+        if delivery.content is None:
+            self._by_key[delivery.key] = None
+            return
+        digest = hashlib.sha256(delivery.content).digest()
+        if digest not in self._by_hash:  # as an array, which the workers of a node read from its shared memory
+            self._by_hash[digest] = self._put(np.frombuffer(delivery.content, dtype=np.uint8))
+        self._by_key[delivery.key] = self._by_hash[digest]
+
+    def note(self, unfinished: Unfinished) -> None:
+        """Let all later tasks of a job have the file that this one asks for. Ray's thread calls this."""
+        self._keys_of_job[unfinished.task.job.key] |= {unfinished.request.key}
+
+    def of(self, task: Task) -> dict[str, Any]:
+        """References to the files of a task's job, by key, as far as the driver has answered."""
+        keys = sorted(self._keys_of_job.get(task.job.key, ()))
+        return {key: self._by_key[key] for key in keys if key in self._by_key}
+
+
+class _Dispatcher:
+    """Submits tasks to Ray, and tells the driver their results and the size of the cluster.
+
+    Args:
+        ray: The module, connected.
+        outbox: Messages to the driver.
+        workers: Least number of cores to reckon with.
+        code: User code that each worker must load.
+        on_cluster: Whether Ray was running before. Its nodes may then come and go, and lack the driver's files.
+    """
+
+    def __init__(self, ray: Any, outbox: _Outbox, workers: int, code: UserCode, *, on_cluster: bool) -> None:
+        self._ray = ray
+        self._outbox = outbox
+        self._workers = workers
+        self._on_cluster = on_cluster
+        self._code = ray.put(code) if code else code  # it may be large, but to fetch it costs each task time
+        self.files = _SharedFiles(ray.put)
+        # A worker lives on after its task, so that it loads models once. It is not used for other code of a user, of
+        # which it would have modules already: each such code has workers of its own.
+        runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
+        remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
+        self._in_kept_worker = remote(max_calls=0)(execute_on_node)
+        self._in_new_worker = remote(max_calls=1)(execute_on_node)
+        self._resources: Mapping[str, float] = {}
+        self._looked_at = -_LOOK_S
+        self._cores: int | None = None
+        self._lacking_gpus: set[float] = set()  # requests that the user was told about
+
+    def watch_resources(self) -> None:
+        """Tell the driver how many tasks Ray can take, at first and after a change; and the user if it has no cores."""
+        if time.monotonic() - self._looked_at < _LOOK_S:
+            return
+        self._resources = self._ray.cluster_resources()
+        self._looked_at = time.monotonic()
+        cores = int(self._resources.get("CPU", 0))
+        if cores == self._cores:
+            return
+        self._outbox.send(2 * max(self._workers, cores))  # as many tasks wait as run
+        if self._on_cluster and cores == 0:
+            self._outbox.send(_NO_CORES)
+        elif self._on_cluster and self._cores == 0:
+            self._outbox.send(_CORES_AGAIN)
+        self._cores = cores
+
+    def submit(self, task: Task) -> None:
+        """Hand a task to Ray, with the files that its job is known to read.
+
+        Raises:
+            UsageError: It needs more GPUs than this machine has.
+        """
+        gpus = task.job.gpus
+        available = self._resources.get("GPU", 0.0)
+        if gpus > available and gpus not in self._lacking_gpus:
+            self._lacking_gpus.add(gpus)
+            self._outbox.send(_too_few_gpus(task, may_grow=self._on_cluster))
+        # Ray may give a worker another GPU, and CUDA stays on its first. On a cluster, an idle worker would also hold
+        # the memory of a share that Ray has given to another run.
+        keeps_worker = gpus == 0 or (available == 1 and not self._on_cluster)
+        function = self._in_kept_worker if keeps_worker else self._in_new_worker
+        files = self.files.of(task)
+        keys = tuple(files) if self._on_cluster else None
+        # Each file is an argument of its own: Ray then brings it to the node before the task takes a core.
+        arguments = task, self._code, __version__, keys, *files.values()
+        reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(*arguments)
+        reference.future().add_done_callback(partial(self._report, task, time.monotonic()))
+
+    def _report(self, task: Task, since: float, future: Any) -> None:
+        """Send the driver the end of a task that was submitted at the time ``since``."""
+        if (error := future.exception()) is not None:
+            self._outbox.send(_failure(self._ray, error, task, since))
+            return
+        reply, rows = future.result()
+        if isinstance(reply, Unfinished):
+            self.files.note(reply)
+        self._outbox.send(reply, rows)
+
+
+def execute_on_node(
+    task: Task, code: UserCode, version: str, keys: tuple[str, ...] | None = None, *contents: Any
+) -> tuple[Result | Unfinished | BackendLost, PickleBuffer | None]:
+    """Run a task in a worker of Ray.
+
+    Args:
+        task: The task.
+        code: User code to load first.
+        version: The driver's version of bandits. A node with another plays nothing, for it may play differently.
+        keys: Keys of the files that come with the task; None if the worker shares the driver's disk.
+        contents: A buffer for each key; None for a file that the driver lacks.
+
+    Returns:
+        The result without its log rows, and these if it has any.
+    """
+    if version != __version__:
+        here = f"{socket.gethostname()} has bandits {__version__}"
+        return BackendLost(f"{here}, but the driver has {version}: install the same version on both"), None
+    files = None
+    if keys is not None:
+        misses = sum(content is None for content in contents)
+        files = DriverFiles(dict(zip(keys, contents, strict=True)), may_ask=misses < _MOST_MISSES)
+    try:
+        with reading_from(files):
+            result: Result = execute_in_time(task, code)
+    except FileNeeded as needed:
+        return Unfinished(task, needed.request), None
+    if result.data is not None:
+        return replace(result, data=b""), PickleBuffer(result.data)
+    if files is not None and "FileNotFoundError" in (result.cause or ""):
+        remedy = f"files that your own code opens are not sent to a cluster: put it on {socket.gethostname()}, too"
+        result = replace(result, cause=f"{result.cause}; {remedy}")
+    return result, None
+
+
+def _leave_current_folder() -> None:
+    """Ray looks for modules in the current folder, which may be a run from anybody."""
+    os.chdir(CHECKOUT or os.sep)
+
+
+def _remove_session(folder: Path) -> None:
+    """Remove the logs of a Ray, and the link to them: Ray would not replace one that leads nowhere."""
+    with suppress(OSError):
+        if (latest := folder.with_name("session_latest")).resolve() == folder.resolve():
+            latest.unlink()
+    shutil.rmtree(folder, ignore_errors=True)
+
+
+def leave_out_api_server() -> None:
+    """Let a Ray that this process starts do without its API server, for which Ray has no setting.
+
+    Without the dashboard it only gathers usage statistics. Even where those are switched off, it asks the metadata
+    addresses of three clouds which one this is.
+    """
+    with suppress(ImportError, AttributeError):  # private names of Ray's, which may go
+        import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
+
+
+def _start(ray: Any, address: str | None, workers: int) -> str | None:
+    """Join the cluster at an address; without one, start a Ray of so many workers, and return its folder of logs.
+
+    Raises:
+        UsageError: The cluster cannot be joined, or (`NoRayHere`) no Ray can start on this machine.
+    """
+    quietly = {"log_to_driver": False, "logging_level": "ERROR"}
+    try:
+        if address is not None:
+            use_token(address)
+            ray.init(address=address, **quietly)
+            return None
+        leave_out_api_server()
+        size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
+        return str(ray.init(address="local", include_dashboard=False, **size, **quietly).address_info["session_dir"])
+    except (ValueError, RuntimeError, OSError, ImportError) as error:
+        why = str(error).splitlines()[0]
+        if address is None:
+            raise NoRayHere(f"Ray cannot start here ({why})") from error
+        where = "start the run on a machine of the cluster, where 'ray start' was called"
+        raise UsageError(f"cannot join the Ray cluster at {address} ({why}): {where}") from error
+
+
+def _too_few_gpus(task: Task, may_grow: bool) -> str:
+    """Return the message for a task that needs more GPUs than Ray has.
+
+    Raises:
+        UsageError: It never will have them: the task would wait for ever.
+    """
+    asks = f"{task.job.label} asks for {task.job.gpus:g} GPU(s), and Ray has fewer"
+    if not may_grow:
+        raise UsageError(f"{asks}: use --device cpu")
+    return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
+
+
+def _failure(ray: Any, error: BaseException, task: Task, since: float) -> Result | BackendLost:
+    """Translate an error of Ray into a failed task, or into the end of the run.
+
+    Args:
+        ray: The module.
+        error: The error that Ray has in place of a result.
+        task: The task.
+        since: Monotonic time of its submission.
+    """
+    if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
+        return BackendLost(RAY_DIED)
+    died = not isinstance(error, ray.exceptions.RayTaskError)
+    lines = str(error).splitlines()
+    summary = lines[0] if died else lines[-1]  # the error of a task comes last, as in a traceback
+    reason = f"Ray: {summary}"
+    if "No module named 'bandits" in reason:
+        ip = re.search(r"ip=([^),]+)", lines[0])
+        node = ip[1] if ip else "a machine"
+        return BackendLost(f"{node} lacks this version of bandits: install it there")
+    overdue = task.limit is not None and time.monotonic() - since >= task.limit  # or it has waited for a core so long
+    if overdue and isinstance(error, ray.exceptions.WorkerCrashedError):
+        reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
+        died = False  # another try would take as long
+    if not died:  # for a death, the queue names the replications once it gives up
+        reason = f"{task.what}: {reason}"
+    return Result(task, None, cause=reason, details=str(error), died=died)
