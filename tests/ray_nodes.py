@@ -20,8 +20,7 @@ class Nodes:
 
     def __init__(self, head_cpus: int = 1, **environment: str) -> None:
         self._folder = tempfile.TemporaryDirectory(prefix="ray")  # a short name: sockets lie there
-        own = {"RAY_TMPDIR": self._folder.name, "RAY_raylet_start_wait_time_s": "300"}  # a busy machine starts slowly
-        environment = os.environ | QUIET | own | environment
+        environment = os.environ | QUIET | {"RAY_TMPDIR": self._folder.name} | environment
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
         self._process = subprocess.Popen([sys.executable, __file__, str(head_cpus)], env=environment, **pipes)
         self.pid, self.address = self._process.pid, self._process.stdout.readline().strip()

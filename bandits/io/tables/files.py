@@ -77,7 +77,7 @@ def reading(path: str) -> Iterator[None]:
 
 
 def read_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
-    """Read a table: a data frame, or a file of text, a spreadsheet, JSON, Parquet or Feather, packed or not.
+    """Read a data frame, or a file of text, a spreadsheet, JSON, Parquet, Feather, ARFF, LIBSVM or .npy, packed or not.
 
     Args:
         data: A frame of pandas, polars or Arrow, or the path of a file.
@@ -142,6 +142,7 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
         empty=tuple(column for column in empty if column in names),
         named=head is None or head.named,
         labels=labels,
+        schema=raw.schema,
     )
 
 
