@@ -32,7 +32,7 @@ def block_of(replications: int) -> int:
 
 
 def sorted_of(size: int, rows: int) -> int:
-    """How many replications of a block its quantiles are taken from, if it has so many rows."""
+    """Return the number of replications that a block's quantiles are taken from, given its size and rows."""
     most, numbers = _SORTED
     return max(1, min(size, most, numbers // rows))
 
@@ -60,7 +60,7 @@ class Blocks:
             n = values.shape[-1]
             rows = np.ascontiguousarray(values.reshape(-1, n), dtype=np.float64)
             if name not in self._sums:
-                lists = values.ndim > log["reward"].ndim  # of plays the mean is kept
+                lists = values.ndim > log["reward"].ndim  # such as pulls, of which only the mean is kept
                 n_sorted = 1 if lists else sorted_of(self._size, len(rows))
                 sums = np.zeros((2, len(rows), self._blocks))
                 self._sums[name] = values.shape[:-1], *sums, np.empty((len(rows), self._blocks, n_sorted))
@@ -98,5 +98,5 @@ def _add(values: FloatArray, added: int, size: int, total: FloatArray, squares: 
             squares[i, m] += apart * apart
             j += 1
             if j == size:
-                m = m + 1
+                m += 1
                 j = 0

@@ -12,8 +12,15 @@ import numpy as np
 import pyarrow as pa
 
 from ..errors import BadParameter, with_location
+from ..interfaces import (
+    SupportsLowerBound,
+    SupportsMoreBounds,
+    SupportsSampleComplexity,
+    SupportsUpperBoundOf,
+    supports,
+)
 from ..numerics.streams import Streams
-from ..protocol import Bound, Traits, method
+from ..protocol import Bound, Traits
 from ..registry import lookup
 from .cell import Cell
 from .specs import Spec
@@ -35,11 +42,9 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
     if "trace" in cell.extras and environment.problem.box is not None:
         raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
     share = 1.0 if cell.environment.arrivals is None else cell.environment.arrivals.share_seen
-    bounds = _bounds(cell, environment, environment_label, share)
-    bound = bounds[0] if bounds else None
-    shares_outside_network = lookup("agent", cell.agent.name).abilities.shares_outside_network
-    has_more = bound is not None and method(environment, "more_bounds")
-    return {
+    row: dict[str, Any] = dict.fromkeys(_CELLS.names)  # a column that does not apply stays null
+    row |= _bound_columns(_bounds(cell, environment, environment_label, share), environment)
+    row |= {
         "cell": cell.key,
         "environment": environment_label,
         "agent": agent_label,
@@ -50,58 +55,80 @@ def _row(cell: Cell, environment_label: str, agent_label: str) -> dict[str, Any]
         "n_arms": environment.problem.n_arms,
         "horizon": cell.horizon,
         "replications": cell.replications,
-        "seed": str(cell.seed),
-        "bound_name": bound.name if bound else None,
-        "bound_constants": bound.constants.tolist() if bound else None,
-        "bound_starts": list(bound.starts) if bound else None,
-        "more_bounds": json.dumps([_written_bound(more) for more in bounds[1:]]) if has_more else None,
+        "seed": str(cell.seed),  # as text: it may exceed int64
         "upper_bound": _upper_bound(cell, environment),
-        "n_learners": n_learners,
-        "assignment": None if n_learners is None else _assignment(environment, n_learners),
-        "learners": n_learners if "learners" in cell.extras else None,
-        "shares_outside_network": None if n_learners is None else shares_outside_network,
-        "bound_allocation": None if bound is None or bound.allocation is None else list(bound.allocation),
         "checkpoints": list(cell.checkpoints),
-        "block": cell.block if cell.block > 1 else None,
         "fewest_samples": _fewest_samples(cell, environment, share),
         "regret_unknown": traits.regret_unknown or None,
         "note": traits.note,
         "metric": traits.leading_metric,
-        "uniform_regret": None if cell.agent.gives_answers or n_learners else traits.uniform_regret,
     }
+    if cell.block > 1:
+        row["block"] = cell.block
+    if n_learners is not None:
+        row["n_learners"] = n_learners
+        row["assignment"] = _assignment(environment, n_learners)
+        row["shares_outside_network"] = lookup("agent", cell.agent.name).abilities.shares_outside_network
+        if "learners" in cell.extras:
+            row["learners"] = n_learners
+    elif not cell.agent.gives_answers:
+        row["uniform_regret"] = traits.uniform_regret
+    return row
+
+
+def _bound_columns(bounds: Sequence[Bound], environment: Any) -> dict[str, Any]:
+    """Return the columns that describe a cell's lower bounds, of which the first is the main one."""
+    if not bounds:
+        return {}
+    main, *others = bounds
+    columns = {f"bound_{name}": value for name, value in _written_bound(main).items()}
+    if main.allocation is not None:
+        columns["bound_allocation"] = list(main.allocation)
+    if supports(environment, SupportsMoreBounds):
+        columns["more_bounds"] = json.dumps([_written_bound(other) for other in others])
+    return columns
 
 
 def _bounds(cell: Cell, environment: Any, label: str, share: float | None) -> list[Bound]:
-    """The lower bounds of a cell, the main one first, if agents get this share of the rewards."""
+    """Return the lower bounds of a cell, the main one first.
+
+    Args:
+        cell: The cell.
+        environment: Its environment, as built for a batch.
+        label: The environment's label, for messages.
+        share: Share of the rewards that ever reach the agent; None if that depends on the reward.
+    """
+    n_arms = environment.problem.n_arms
+    if not supports(environment, SupportsLowerBound):
+        return []
     try:
-        bound = find() if (find := method(environment, "bound")) else None
+        bound = environment.bound()
     except Exception as error:
         raise BadParameter(f"environment {label}: bound() raised {with_location(error)}") from error
     if not isinstance(bound, Bound | None):
         raise BadParameter(f"environment {label}: bound() must return a Bound or None, got {bound!r}")
-    if bound and bound.allocation is not None and np.shape(bound.allocation) != (environment.problem.n_arms,):
+    if bound and bound.allocation is not None and np.shape(bound.allocation) != (n_arms,):
         raise BadParameter(
             f"environment {label}: the bound's allocation has shape {np.shape(bound.allocation)}, "
-            f"expected ({environment.problem.n_arms},): plays per ln t of each arm"
+            f"expected ({n_arms},): plays per ln t of each arm"
         )
     # none where every replication has an instance of its own, nor for an agent that stops and loses nothing more
     if bound is None or share is None or bound.constants.ndim > 1 or cell.agent.gives_answers:
         return []
-    more = more_bounds() if (more_bounds := method(environment, "more_bounds")) else []
-    return [_where_rewards_are_lost(each, share) for each in (bound, *more)]
+    more = environment.more_bounds() if supports(environment, SupportsMoreBounds) else []
+    return [_with_missing_rewards(each, share) for each in (bound, *more)]
 
 
 def _upper_bound(cell: Cell, environment: Any) -> float | None:
     """The constant of the agent's guarantee, where the environment evaluates one."""
-    find = method(environment, "upper_bound_of")
-    if find is None:
+    if not supports(environment, SupportsUpperBoundOf):
         return None
     try:
         agent = cell.build_agent(environment, Streams(cell.seed, 2))
     except Exception:  # the cell fails when it is played, with the cause; the others go on
         return None
     try:
-        constant = find(agent)
+        constant = environment.upper_bound_of(agent)
         return None if constant is None else float(constant)
     except Exception as error:
         raise BadParameter(f"{cell.label}: the upper bound raised {with_location(error)}") from error
@@ -115,29 +142,35 @@ def _assignment(environment: Any, n_learners: int) -> list[int] | None:
 
 
 def _needs_each_replication(cell: Cell, traits: Traits) -> str | None:
-    """Why means over replications would not do."""
+    """Return the reason why a log of block means would not do for this cell; None if it would."""
     if cell.agent.gives_answers:
         return "the answers of an agent have no mean"
     if "learners" in cell.extras:
         return "it logs each learner"
     if "trace" in cell.extras:
         return "the actions of a trace have no mean"
-    return "all its replications replay one log" if traits.regret_unknown else None
+    if traits.regret_unknown:
+        return "all its replications replay one log"
+    return None
 
 
-def _where_rewards_are_lost(bound: Bound, share: float) -> Bound:
-    """The bound where only a share of the plays tells anything: so many more are needed."""
+def _with_missing_rewards(bound: Bound, share: float) -> Bound:
+    """Scale a bound for missing feedback: if a share of the rewards arrives, it takes 1 / share as many plays."""
     allocation = None if bound.allocation is None else bound.allocation / share
     return dataclasses.replace(bound, constants=bound.constants / share, allocation=allocation)
 
 
 def _fewest_samples(cell: Cell, environment: Any, share: float | None) -> float | None:
-    """Lower bound for an agent that names the best arm with an error of ``delta``, where the environment knows one."""
+    """Return the lower bound on the sample complexity at the agent's ``delta``, if the environment knows one."""
     delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
     if delta is None or epsilon or share is None or not cell.agent.gives_answers:
         return None
-    fewest = find(delta) if (find := method(environment, "fewest_samples")) else None
-    return None if fewest is None or fewest == math.inf else float(fewest / share)
+    if not supports(environment, SupportsSampleComplexity):
+        return None
+    fewest = environment.fewest_samples(delta)
+    if fewest is None or fewest == math.inf:
+        return None
+    return float(fewest / share)
 
 
 def _written_bound(bound: Bound) -> dict[str, Any]:
@@ -145,7 +178,7 @@ def _written_bound(bound: Bound) -> dict[str, Any]:
 
 
 def _labels(specs: Sequence[Spec]) -> list[str]:
-    """A label for each; where the short ones would not tell two apart, all of them in full."""
+    """Return a label for each spec: the short ones, or all in full if two short ones would be equal."""
     distinct = {(spec.name, json.dumps(spec.declared)): spec for spec in specs}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
     return [spec.label if short else spec.full_label for spec in specs]

@@ -23,14 +23,14 @@ def type_hints(target: Any) -> dict[str, Any]:
 
 
 def known_hints(target: Any) -> dict[str, Any]:
-    """Its `type_hints`; none if they cannot be evaluated."""
+    """Return the `type_hints` of a constructor, or an empty dict if they cannot be evaluated."""
     with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
         return type_hints(target)
     return {}
 
 
 def constructor_advice(kind: str, target: Any, arguments: Sequence[Any], parameters: Mapping[str, Any]) -> str:
-    """What a constructor must take, if it cannot be called as it was."""
+    """Return the end of an error message that states the required signature; empty if the arguments fit."""
     try:
         inspect.signature(target).bind(*arguments, **parameters)
     except TypeError:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any
 
+from ..interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.kernels import count_pulls, inline
 from ..protocol import Agent, Environment, RoundKernels, method
@@ -37,7 +38,7 @@ class CompiledLoop:
         n_arms: Number of arms K.
         size: Number of replications B.
         record: Adds up the rounds.
-        validator: Says what is wrong with an action.
+        validator: Raises the error for an invalid action.
     """
 
     def __init__(
@@ -61,15 +62,17 @@ class CompiledLoop:
     def of(
         environment: Environment, agent: Agent, size: int, record: Record, validator: RoundValidator
     ) -> CompiledLoop | None:
-        """None unless both have kernels, and a round is no more than an arm and its reward."""
+        """Return the compiled loop; None unless both have kernels, and a round is only an arm and its reward."""
         problem = environment.problem
         if problem.context or problem.absent or problem.n_places or problem.n_learners:
             return None
-        if method(environment, "refuse") or method(agent, "answer"):
+        if supports(environment, SupportsRejection) or supports(agent, SupportsRecommendation):
             return None
-        step = _unless_overridden(environment, "round_kernel")
-        player = _unless_overridden(agent, "round_kernels")
-        return CompiledLoop(step, player, problem.n_arms, size, record, validator) if step and player else None
+        if not supports(environment, SupportsRoundKernel) or _is_outdated(environment, "round_kernel"):
+            return None
+        if not supports(agent, SupportsRoundKernels) or _is_outdated(agent, "round_kernels"):
+            return None
+        return CompiledLoop(environment.round_kernel, agent.round_kernels, problem.n_arms, size, record, validator)
 
     def play(self, t: int, checkpoint: int) -> int:
         """Play on after round t, up to the checkpoint at most; return the last round played, t if the agent cannot."""
@@ -79,26 +82,26 @@ class CompiledLoop:
         step = self._environment()
         loop = _compose(agent.act.func, step.func, agent.learn.func)
         if not loop(agent.act.args, step.args, agent.learn.args, t, last, self._n_arms, agent.action, *self._outcome):
-            self._validator.action(agent.action)
+            self._validator.action(agent.action)  # raises, with the arm and the replication
         self._record.latest = self._outcome[1]
         return last
 
 
-def _unless_overridden(holder: Any, name: str) -> Any:
-    """The method of this name; None if a subclass or the object replaces another method, which kernels would skip."""
+def _is_outdated(holder: Any, name: str) -> bool:
+    """Return whether a subclass or the object overrides another method, which the kernels of this one would skip."""
     replaced = {attribute for attribute, value in getattr(holder, "__dict__", {}).items() if callable(value)}
     for cls in type(holder).__mro__:
         if name in vars(cls):
-            return None if any(hasattr(cls, attribute) for attribute in replaced) else method(holder, name)
+            return any(hasattr(cls, attribute) for attribute in replaced)
         replaced |= {attribute for attribute in vars(cls) if method(cls, attribute) and not attribute.startswith("__")}
-    return None
+    return True  # no class defines it, so nothing says which methods it stands for
 
 
 @cache
 def _compose(act: Any, step: Any, learn: Any) -> Any:
     """The loop around three kernels. It returns False as soon as an action is no arm."""
 
-    @inline  # so that nobody counts references to the arrays
+    @inline  # saves numba's reference counting of the arrays
     def play_rounds(
         of_act: Any, of_step: Any, of_learn: Any, before: int, last: int, n_arms: int, action: IntArray,
         reward: FloatArray, regret: FloatArray, total_reward: FloatArray, total_regret: FloatArray, pulls: IntArray,

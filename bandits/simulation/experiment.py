@@ -17,7 +17,6 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import product
 from typing import TYPE_CHECKING, Any
 
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
@@ -28,7 +27,7 @@ from .cell import Cell, LeftOut
 from .declarations import ignored_abilities, ignored_traits
 from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
 from .specs import Spec, alike, only_known, written
-from .sweeps import but_for, check_targets, in_step, rows_of, versions
+from .sweeps import but_for, check_pairs, check_targets, expanded, in_step, rows_of
 from .unbatched import build_batched
 
 if TYPE_CHECKING:
@@ -38,7 +37,6 @@ if TYPE_CHECKING:
     from ..scheduler.settings import Settings
 
 
-MAX_CELLS = 20_000  # each has a file, and a row in every table
 MAX_ARMS = 10_000_000
 MAX_CHECKPOINTS = 1_000_000
 
@@ -100,7 +98,7 @@ class Experiment:
     figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
-        """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
+        """Check the fields and bring them into their plain form; the declaration is frozen from then on."""
         extras = (self.extras,) if isinstance(self.extras, str) else tuple(self.extras or ())
         for name, allowed, named in (
             ("smoke", {f.name for f in dataclasses.fields(self)}, self.smoke),
@@ -121,9 +119,10 @@ class Experiment:
         )
         if over := self.replications % self.block:
             less = self.replications - over
+            nearest = " or ".join(f"{n:,}" for n in (less, less + self.block) if n)
             raise BadParameter(
                 f"replications must be a multiple of the log's block size {self.block:,}, got {self.replications:,}: "
-                f"use {f'{less:,} or ' if less else ''}{less + self.block:,}"
+                f"use {nearest}"
             )
 
     def replace(self, **changes: Any) -> Experiment:
@@ -179,26 +178,36 @@ class Experiment:
         """
         rows = rows_of(target, values)
         swept = self._with_rows(rows)
-        return swept if len(rows[0]) == 1 else swept.replace(tied=[*swept.tied, rows])
+        if len(rows[0]) == 1:
+            return swept
+        return swept.replace(tied=[*swept.tied, rows])
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
         """Replace each agent or environment that the targets name by a copy for each row of values."""
         names = {spec.name for spec in (*self.agents, *self.environments)}
         check_targets(rows[0], names, "agent or environment", "ucb1.c=2.0")
-        free = [[{t: v for t, v in row.items() if t not in rows[0]} for row in tied] for tied in self.tied]
-        agents, environments = (but_for(specs, list(rows[0])) for specs in (self.agents, self.environments))
+        targets = list(rows[0])
+        # A parameter that gets new values leaves its earlier joint sweep, which ends if only one parameter is left.
+        free = [[{t: v for t, v in row.items() if t not in targets} for row in tied] for tied in self.tied]
         return self.replace(
-            agents=[new for spec in agents for new in versions(spec, rows)],
-            environments=[new for spec in environments for new in versions(spec, rows)],
+            agents=expanded(but_for(self.agents, targets), rows),
+            environments=expanded(but_for(self.environments, targets), rows),
             tied=[tied for tied in free if len(tied[0]) > 1],
         )
 
     @cached_property
     def recorded_rounds(self) -> tuple[int, ...]:
         """The recorded rounds, in increasing order. The last one is the horizon."""
-        asked = self.checkpoints if isinstance(self.checkpoints, int) else len(self.checkpoints)
-        every = self.every or (1 if "trace" in self.extras and self.checkpoints == Experiment.checkpoints else None)
-        if min(asked if every is None else self.horizon // every, self.horizon) > MAX_CHECKPOINTS:
+        every = self.every
+        if every is None and "trace" in self.extras and self.checkpoints == Experiment.checkpoints:
+            every = 1  # a trace has every round, unless the user chose some
+        if every is not None:
+            asked = self.horizon // every
+        elif isinstance(self.checkpoints, int):
+            asked = self.checkpoints
+        else:
+            asked = len(self.checkpoints)
+        if min(asked, self.horizon) > MAX_CHECKPOINTS:
             raise BadParameter(f"a log has at most {MAX_CHECKPOINTS:,} checkpoints: record fewer rounds")
         if every is not None:
             return tuple(sorted({*range(every, self.horizon + 1, every), self.horizon}))
@@ -216,7 +225,7 @@ class Experiment:
 
         Args:
             unbuilt: Full labels of agents that are not to be built, since that ends the process.
-            lenient: Leave out what is wrong, too, with the error as the reason.
+            lenient: Also leave out pairs with a wrong name or parameter, with the error as the reason.
             workers: Processes that will play on this machine, and share its memory.
 
         Raises:
@@ -233,7 +242,7 @@ class Experiment:
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
-                env = build_batched(env_spec, Streams(self.seed, 2))
+                env = build_batched(env_spec, Streams(self.seed, 2))  # the smallest batch will do for a check
             except excused as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
@@ -268,19 +277,12 @@ class Experiment:
         return list(cells.values()), left_out
 
     def _check_size(self) -> None:
-        """Refuse what would not fit the memory, before anything is built."""
+        """Refuse too many cells or arms, before anything is built."""
+        check_pairs(self.name, self.tied, self.environments, self.agents)
         for spec in self.environments:
             n = spec.parameters.get("n_arms")
             if isinstance(n, int) and n > MAX_ARMS:
                 raise BadParameter(f"{spec.label} has {n:,} arms, but the limit is {MAX_ARMS:,}: use fewer")
-        if len(self.environments) * len(self.agents) > MAX_CELLS:
-            cells = sum(in_step(self.tied, *pair) for pair in product(self.environments, self.agents))
-            if cells > MAX_CELLS:
-                raise BadParameter(
-                    f"'{self.name}' has {cells:,} pairs of an agent and an environment, but the limit is "
-                    f"{MAX_CELLS:,}: sweep fewer values, or split them over several runs, which 'bandits show' "
-                    "reads together"
-                )
 
     def cells(self) -> list[Cell]:
         """Return every (environment, agent) pair that can be played, in the declared order."""
@@ -307,7 +309,13 @@ class Experiment:
         return rows, schema
 
     def jobs(self, cells: Sequence[Cell], settings: Settings, batch: int | None = None) -> list[Job]:
-        """Return one job per cell."""
+        """Return one job per cell.
+
+        Args:
+            cells: The cells, from `plan`.
+            settings: The scheduler's settings; only neural experiments need them.
+            batch: Replications that play at once; None chooses by the size of the cache.
+        """
         from .job import SimulationJob
 
         return [SimulationJob(cell, batch) for cell in cells]
@@ -331,12 +339,15 @@ class Experiment:
             if block != block_of(declared["replications"]):
                 return None
             options["log"] = "summary"
-        return sizes | options | ({"shuffle-arms": True} if shuffled else {})
+        if shuffled:
+            options["shuffle-arms"] = True
+        return sizes | options
 
     def as_json(self) -> dict[str, Any]:
         """Return the complete declaration as plain data, for `from_json`."""
         optional = {name: written(value) for name in ("shuffle_arms", "tied") if (value := getattr(self, name))}
-        optional |= {"block": self.block} if self.block > 1 else {}
+        if self.block > 1:  # defaults are left out, so that earlier releases can read the declaration
+            optional["block"] = self.block
         return optional | {
             "name": self.name,
             "summary": self.summary,

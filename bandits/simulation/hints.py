@@ -38,9 +38,11 @@ def _converted(value: Any, hint: Any) -> Any:
         return next((fit for member in members if (fit := _converted(value, member)) is not _WRONG), _WRONG)
     if hint is float:
         too_large = isinstance(value, int) and abs(value) > sys.float_info.max
-        return float(value) if (number and not too_large) or value in ("inf", "-inf") else _WRONG  # see `written`
+        fits = (number and not too_large) or value in ("inf", "-inf")  # `written` stores infinity as text
+        return float(value) if fits else _WRONG
     if hint is int:
-        return int(value) if number and (isinstance(value, int) or value.is_integer()) else _WRONG
+        is_whole = number and (isinstance(value, int) or value.is_integer())
+        return int(value) if is_whole else _WRONG
     if hint in (bool, str, type(None)):
         return value if isinstance(value, hint) else _WRONG
     if typing.get_origin(hint) is Literal:
@@ -49,7 +51,8 @@ def _converted(value: Any, hint: Any) -> Any:
         return value
     if not isinstance(value, list):
         return _WRONG
-    items = [_converted(item, arguments[0] if arguments else Any) for item in value]
+    item_hint = arguments[0] if arguments else Any
+    items = [_converted(item, item_hint) for item in value]
     return _WRONG if _WRONG in items else items
 
 
@@ -61,9 +64,9 @@ def _describe(hint: Any) -> str:
     if typing.get_origin(hint) is None:
         return str(hint)
     depth = 1
-    while (inner := next((o for a in typing.get_args(hint) for o in options(a) if _is_list(o)), None)) is not None:
-        hint = inner
-        depth = depth + 1
+    while inner := [option for item in typing.get_args(hint) for option in options(item) if _is_list(option)]:
+        hint = inner[0]
+        depth += 1
     items = {(int,): "whole numbers", (str,): "words, such as [a, b]"}.get(typing.get_args(hint)[:1], "numbers")
     return f"a list of {'lists of ' * (depth - 1)}{items}"
 

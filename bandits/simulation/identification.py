@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
 
 from ..errors import PlayError
+from ..interfaces import SupportsBestAction, SupportsBestSingleArm, SupportsGaps, SupportsRecommendation, supports
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.kernels import kernel
-from ..protocol import Agent, Environment, Feedback, method
+from ..protocol import Agent, Environment, Feedback
 
 
 @kernel
 def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing: FloatArray) -> int:
-    """Note first answers: ``samples`` is the round until then. Return how many replications still play."""
+    """Store each replication's first answer, and its round in ``samples``. Return how many still play."""
     left = 0
     for b in range(answer.size):
         if playing[b] > 0.0:
@@ -26,25 +28,32 @@ def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing
     return left
 
 
+def _best_arm_of(environment: Environment) -> Callable[[int], IntArray] | None:
+    """Return the method that names the right recommendation; None if the environment does not know one."""
+    problem = environment.problem
+    if problem.n_places is not None:  # the best slate does not say which arm is best
+        return None
+    if supports(environment, SupportsBestSingleArm):
+        return environment.best_single_arm
+    if problem.context is not None and problem.context.features is None:  # an action is best for one context only
+        return None
+    return environment.best_action if supports(environment, SupportsBestAction) else None
+
+
 class Answers:
     """The recommendations (``answer()``) and stopping times of the replications of a batch.
 
     Args:
         agent: An agent with a method ``answer``.
-        environment: What it plays; it knows whether an answer is right if it has ``best_single_arm``, or
+        environment: The environment. It knows whether an answer is right if it has ``best_single_arm``, or
             ``best_action`` and contexts that do not change. With ``gap_of``, several arms may be best.
         size: Number of replications B.
     """
 
-    def __init__(self, agent: Agent, environment: Environment, size: int) -> None:
-        self._ask = method(agent, "answer")
-        self._best = method(environment, "best_single_arm")
-        self._gap = method(environment, "gap_of")
-        context = environment.problem.context
-        if self._best is None and (context is None or context.features is not None):  # else best for one context only
-            self._best = method(environment, "best_action")
-        if environment.problem.n_places is not None:  # the best list does not say which arm is best
-            self._best = None
+    def __init__(self, agent: SupportsRecommendation, environment: Environment, size: int) -> None:
+        self._ask = agent.answer
+        self._best = _best_arm_of(environment)
+        self._gap = environment.gap_of if supports(environment, SupportsGaps) else None
         self._n_arms = environment.problem.n_arms
         self._answers = np.full(size, -1)
         self._samples = np.zeros(size, dtype=np.int64)
@@ -55,8 +64,8 @@ class Answers:
 
     @staticmethod
     def of(agent: Agent, environment: Environment, size: int) -> Answers | None:
-        """None for an agent that gives no answers."""
-        return Answers(agent, environment, size) if method(agent, "answer") else None
+        """Return the tracker of an agent's recommendations; None if it makes none."""
+        return Answers(agent, environment, size) if supports(agent, SupportsRecommendation) else None
 
     def all_given(self, t: int) -> bool:
         """Ask the agent after round t; True once every replication has answered."""
@@ -77,12 +86,12 @@ class Answers:
         return left == 0
 
     def counted(self, feedback: Feedback) -> Feedback:
-        """The feedback of a round, as far as it counts: nothing where the answer is given."""
+        """Return the feedback of a round with zeros for the replications that have answered."""
         return Feedback(feedback.reward * self._playing, feedback.regret * self._playing)
 
     @property
     def playing(self) -> BoolArray:
-        """Where there is no answer yet, (B,)."""
+        """Mask of the replications that have no answer yet, (B,)."""
         return self._playing > 0.0
 
     def log(self, t: int, regret: FloatArray | None = None) -> dict[str, Any]:

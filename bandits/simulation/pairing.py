@@ -12,7 +12,18 @@ from functools import partial
 from typing import Any
 
 from ..errors import BadParameter, UnsupportedProblem
-from ..protocol import Abilities, Problem, Traits, method
+from ..interfaces import (
+    SupportsBestAction,
+    SupportsBestSingleArm,
+    SupportsInformedAction,
+    SupportsMortalArms,
+    SupportsPendingPlays,
+    SupportsPlayInTurn,
+    SupportsRecommendation,
+    SupportsWatch,
+    supports,
+)
+from ..protocol import Abilities, Problem, Traits
 from ..registry import entries, lookup
 from .delays.agent import DelayedAgent
 from .delays.schedule import Arrivals
@@ -24,7 +35,7 @@ from .wrappers.slate import SlateAgent
 
 
 def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, horizon: int, shuffle_arms: bool) -> Any:
-    """Construct what plays a batch in the agent's name.
+    """Construct the agent of a batch, inside the wrappers that the environment needs.
 
     Args:
         agent: The agent.
@@ -32,7 +43,7 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         environment: The environment of the batch.
         streams: Random streams of the batch.
         horizon: Number of rounds.
-        shuffle_arms: Whether the agent knows the arms by other names in every replication.
+        shuffle_arms: Whether the agent sees the arms in a new random order in every replication.
 
     Raises:
         UnsupportedProblem: The agent cannot play the environment.
@@ -44,28 +55,31 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
         raise BadParameter(
             f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
         )
-    problem = dataclasses.replace(problem_for(agent, environment.problem, horizon), **_secrets(can, environment))
+    problem = problem_for(agent, environment.problem, horizon)
+    problem = dataclasses.replace(problem, **_privileged_fields(can, environment))
     if shuffle_arms and can.knows_neighbours:
         raise UnsupportedProblem(
             f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
         )
     player = build_for(agent, problem, streams)
+    # Round 0 is for the constructor. From now on, a draw for it is a slip: it would be the same in every round.
     streams.agent.earliest = streams.ties.earliest = 1
-    if traits.regret_unknown and method(player, "answer"):
+    if traits.regret_unknown and supports(player, SupportsRecommendation):
         raise UnsupportedProblem(
             f"agent {agent.label}: does best-arm identification, but the best arm of this environment is unknown"
         )
-    if watch := method(environment, "watch"):
-        watch(player)
-    renewed = method(environment, "renewed")
+    if supports(environment, SupportsWatch):
+        environment.watch(player)
+    renewed = environment.renewed if supports(environment, SupportsMortalArms) else None
     if shuffle_arms and renewed:
         raise BadParameter(
             f"the arms of {spec.label} cannot be shuffled: they are replaced during the run (mortal arms)"
         )
-    if can.learns_from and (spec.arrivals or method(player, "played") or renewed):
+    # `DelayedAgent` also calls played() and resets replaced arms, so it is needed for these even without a delay.
+    if can.learns_from and (spec.arrivals or supports(player, SupportsPendingPlays) or renewed):
         _check_late(agent, spec, player, problem, horizon)
         player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
-    if shuffle_arms and not can.is_oracle:
+    if shuffle_arms and not can.is_oracle:  # an oracle is told the arms as the environment numbers them
         if reason := why_not_shuffled(problem):
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
         player = Shuffled(player, problem, streams)
@@ -73,7 +87,13 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
 
 
 def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
-    """Construct the agent: with a copy for each learner, or asked for each position of a slate, if it needs that."""
+    """Construct the agent: with a copy for each learner, or asked for each position of a slate, if it needs that.
+
+    Args:
+        agent: The agent.
+        problem: The problem as the agent may know it, from `problem_for`.
+        streams: Random streams of the batch.
+    """
     can = lookup("agent", agent.name).abilities
     if problem.n_learners is not None and not can.plays_population:
         return copies_of(agent, problem, streams, problem.n_learners)
@@ -81,7 +101,7 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
         return build_batched_agent(agent, problem, streams.for_agent())
     places = SlateAgent(problem, streams.size)
     player = build_batched_agent(agent, places.problem, streams.for_agent())
-    if method(player, "played"):
+    if supports(player, SupportsPendingPlays):
         raise UnsupportedProblem(
             f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "
             "use cucb or ucb1"
@@ -90,7 +110,14 @@ def build_for(agent: Spec, problem: Problem, streams: Any) -> Any:
 
 
 def copies_of(learner: Spec | str, problem: Problem, streams: Any, n: int, **options: Any) -> Copies:
-    """Construct n copies of a single-learner agent in each replication; `Copies` has the options.
+    """Construct n copies of a single-learner agent in each replication.
+
+    Args:
+        learner: The agent, or its name.
+        problem: The multi-agent problem.
+        streams: Random streams of the batch.
+        n: Number of copies.
+        **options: ``active`` and ``family`` of `Copies`.
 
     Raises:
         UnsupportedProblem: The agent cannot play as one learner of this problem.
@@ -117,7 +144,12 @@ def _build_learner(learner: Spec, problem: Problem, streams: Any) -> Any:
 
 
 def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
-    """The problem as an agent gets to know it: with the horizon only if the agent declares ``uses_horizon``.
+    """Return the problem as an agent may know it.
+
+    Args:
+        agent: The agent.
+        problem: The environment's problem.
+        horizon: Number of rounds, which the agent gets only if it declares ``uses_horizon``.
 
     Raises:
         UnsupportedProblem: The agent would misread the feedback, or its actions are of another kind.
@@ -128,19 +160,31 @@ def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
     return dataclasses.replace(problem, horizon=horizon if can.uses_horizon else None)
 
 
-def _secrets(can: Abilities, environment: Any) -> dict[str, Any]:
-    """The fields of `Problem` that an agent gets only if it declares that it needs them."""
-    methods = ["best_action", "informed_action", "best_single_arm"] if can.is_oracle else []
-    methods += ["play_in_turn"] if can.plays_in_turn else []
-    secrets = {name: method(environment, name) for name in methods}
-    return secrets | {"bandit": getattr(environment, "bandit", None)} if can.knows_bandits else secrets
+def _privileged_fields(can: Abilities, environment: Any) -> dict[str, Any]:
+    """Return the fields of `Problem` that an agent gets only if it declares that it needs them."""
+    fields: dict[str, Any] = {}
+    if can.is_oracle:
+        fields |= dict.fromkeys(("best_action", "informed_action", "best_single_arm"))
+        if supports(environment, SupportsBestAction):
+            fields["best_action"] = environment.best_action
+        if supports(environment, SupportsInformedAction):
+            fields["informed_action"] = environment.informed_action
+        if supports(environment, SupportsBestSingleArm):
+            fields["best_single_arm"] = environment.best_single_arm
+    if can.plays_in_turn:
+        fields["play_in_turn"] = environment.play_in_turn if supports(environment, SupportsPlayInTurn) else None
+    if can.knows_bandits:
+        fields["bandit"] = getattr(environment, "bandit", None)
+    return fields
 
 
 def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> str | None:
-    """None if it is not, or the agent learns nothing."""
+    """Return the reason why an agent would misread the feedback; None if it would not, or learns nothing."""
     if learns_from and problem.feedback not in learns_from:
-        able = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
-        able = ["ucb1", "thompson_beta"] if problem.feedback == "reward" else able  # and nearly all others
+        if problem.feedback == "reward":
+            able = ["ucb1", "thompson_beta"]  # and nearly all others
+        else:
+            able = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
         others = f"{', '.join(able)}, or " if able else ""
         return (
             f"learns from {' and '.join(learns_from)}, but the feedback here is a {problem.feedback}: "
@@ -155,7 +199,7 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
 
 
 def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
-    """None if the agent chooses what the problem asks for."""
+    """Return the reason why an agent's actions are not those of the problem; None if they are."""
     fills_list = problem.n_places is not None and not can.plays_lists
     if problem.absent is not None and not can.leaves_out_arms:
         return "does not support sleeping (absent) arms: use ucb1 or linucb"
@@ -173,8 +217,16 @@ def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:
 
 
 def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon: int) -> None:
-    """Refuse late rewards where they make no sense, or where none would ever count."""
-    if problem.n_learners is not None and not spec.arrivals and method(player, "played"):
+    """Refuse delayed feedback where it makes no sense, or where no reward would ever count.
+
+    Args:
+        agent: The declaration of the agent.
+        spec: The declaration of the environment.
+        player: The agent of the batch.
+        problem: The problem that it plays.
+        horizon: Number of rounds.
+    """
+    if problem.n_learners is not None and not spec.arrivals and supports(player, SupportsPendingPlays):
         raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
     if problem.n_learners is not None:
         raise BadParameter(f"rewards of {spec.label} cannot be delayed: multi-agent environments do not support it")
@@ -190,8 +242,9 @@ def _check_late(agent: Spec, spec: Spec, player: Any, problem: Problem, horizon:
             "delayed: use cma or tpe"
         )
     arrivals = spec.arrivals or Arrivals()
-    low = -1.0 if problem.noise_sd is not None else (problem.reward_range or (0.0,))[0]
-    if arrivals.window is not None and low < 0:
+    lowest, _ = problem.reward_range or (0.0, 1.0)
+    can_be_negative = problem.noise_sd is not None or lowest < 0
+    if arrivals.window is not None and can_be_negative:
         raise UnsupportedProblem(
             "a conversion window needs non-negative rewards, but these can be negative: leave out window"
         )

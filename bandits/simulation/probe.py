@@ -37,7 +37,7 @@ _Notes = dict[int, list[_Note]]  # by the first replication of a pair
 
 
 @dataclass
-class _Witness:
+class _Recorder:
     """Plays a batch as the agent does, and notes what pairs of replications see and do, in the order of the protocol.
 
     Attributes:
@@ -45,7 +45,7 @@ class _Witness:
         pairs: The first replication of each pair.
         apart: Give the agent copies, and a wrong regret.
         seconds: Time after which to end the play.
-        rewards: Interval that holds the rewards, as the environment declares it; None for no such.
+        rewards: Interval that holds the rewards, as the environment declares it; None if they are unbounded.
     """
 
     first: int
@@ -58,7 +58,7 @@ class _Witness:
     def watch(self, play: Play, rounds: int) -> _Notes:
         """Play so many rounds, and return the notes."""
         self._notes: _Notes = {pair: [] for pair in self.pairs}
-        with suppress(_Enough):
+        with suppress(_TimeIsUp):
             play(self.first, self.size, rounds, self._around)
         return self._notes
 
@@ -71,7 +71,7 @@ class _Witness:
     def act(self, t: int, context: Any = None) -> IntArray:
         """Let the agent act."""
         if t > 1 and time.monotonic() > self._end:
-            raise _Enough
+            raise _TimeIsUp
         self._context = copy.copy(context)
         return self._agent.act(t, copy.copy(context) if self.apart else context)
 
@@ -79,7 +79,7 @@ class _Witness:
         """Let the agent learn.
 
         Raises:
-            PlayError: A reward is none that the environment declares.
+            PlayError: A reward lies outside the range that the environment declares.
         """
         if self.rewards is not None:
             low, high = self.rewards
@@ -106,7 +106,7 @@ class _Witness:
                 notes.append(_Note(t, what, value[..., lane : lane + 2].copy()))
 
 
-class _Enough(BaseException):
+class _TimeIsUp(BaseException):
     """Ends a play: no `Exception`, which would be reported as a failure."""
 
 
@@ -118,13 +118,13 @@ def probe(
     rewards: tuple[float, float] | None = None,
     gaps: bool = True,
 ) -> None:
-    """Refuse an agent or environment whose replications do not keep apart.
+    """Refuse an agent or environment whose replications are not independent and reproducible.
 
     Args:
         play: Plays some replications.
-        replications: How many there are.
+        replications: Number of replications of the cell.
         n_arms: Number of arms. The batch gets another size, so that swapped axes show.
-        rounds: How many to look at.
+        rounds: Number of rounds to compare.
         rewards: Interval that holds the rewards, as the environment declares it.
         gaps: Whether the regret of a round is a gap, which cannot be negative.
 
@@ -132,20 +132,22 @@ def probe(
         PlayError: One line with the likely cause and the remedy.
     """
     size = min(max(replications, 4), 32)
-    size += size == n_arms
+    if size == n_arms:
+        size += 1
     pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # on their own they stand elsewhere in the batch
-    together = _Witness(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards).watch(play, rounds)
+    together = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards).watch(play, rounds)
     rounds = together[pairs[0]][-1].t
     regrets = np.array([note.value for notes in together.values() for note in notes if note.what == "regret"])
     if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
     for first in pairs:
-        note = _difference(together, _Witness(first, 2, [first], apart=True).watch(play, rounds))
+        note = _difference(together, _Recorder(first, 2, [first], apart=True).watch(play, rounds))
         if note is None:
             continue
-        if _difference(together, _Witness(0, size, pairs).watch(play, rounds)):
+        # Find the cause by taking back one change at a time: first the same batch again, then the pair without copies.
+        if _difference(together, _Recorder(0, size, pairs).watch(play, rounds)):
             cause = "random"
-        elif _difference(together, _Witness(first, 2, [first]).watch(play, rounds)):
+        elif _difference(together, _Recorder(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
             cause = "touched"
@@ -167,7 +169,7 @@ def _same(a: Any, b: Any) -> bool:
 
 
 def _explanation(cause: str, who: str) -> str:
-    """What shows, the likely cause and its remedy."""
+    """Return the message for a difference: the symptom, the likely cause and its remedy."""
     does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
     if cause == "random":
         return (

@@ -29,7 +29,7 @@ class Leaf(NamedTuple):
 
 
 def leaves(holder: Any, path: tuple[Any, ...] = (), seen: set[int] | None = None) -> Iterator[Leaf]:
-    """Everything that lies below an object, except code and the problem."""
+    """Yield the leaves of an object's state, without code and the problem."""
     seen = {id(holder)} if seen is None else seen
     for name, value in _parts(holder):
         if isinstance(value, _CONSTANT) or callable(value):
@@ -59,7 +59,7 @@ _CLOSED = (*_DATA, Stream, Streams, Key)
 
 
 def _parts(holder: Any) -> list[tuple[Any, Any]]:
-    """What an object holds, with the names or indices to find it again."""
+    """Return the members of an object or container, each with its name or index."""
     if isinstance(holder, dict):
         return list(holder.items())
     if isinstance(holder, list | tuple):

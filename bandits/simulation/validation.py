@@ -37,7 +37,11 @@ class RoundValidator:
         self._n_places = problem.n_places
         self._lists = _rows(problem.lists)
         self._calls = 0
-        self._action_shape = self._shape if problem.n_places is None else (problem.n_places, size)
+        self._action_shape = self._shape
+        self._lowest_arm = 0
+        if problem.n_places is not None:
+            self._action_shape = (problem.n_places, size)
+            self._lowest_arm = -1  # an empty position
         self._context_shape = _context_shape(problem, size)
         self._costs_shape = None if problem.budgets is None else (len(problem.budgets), size)
         self._action = self._flat_action = self._reward = self._regret = _NOTHING  # the arrays that passed last
@@ -56,7 +60,7 @@ class RoundValidator:
         if action is not self._action:
             self._action = self._converted(action)
             self._flat_action = self._action.reshape(-1)  # a view: the array is contiguous
-        if (at := first_invalid(self._flat_action, self._n_arms, 0 if self._n_places is None else -1)) >= 0:
+        if (at := first_invalid(self._flat_action, self._n_arms, self._lowest_arm)) >= 0:
             arm = self._flat_action[at]
             replication = self._first + at % self._size // self._copies
             raise PlayError(f"the agent chose arm {arm}, expected 0..{self._n_arms - 1} (replication {replication})")
@@ -81,8 +85,12 @@ class RoundValidator:
         """Accept any integer array of the right shape; refuse the rest with a message that names the remedy."""
         array = np.asarray(action)
         if array.shape != self._action_shape:
-            each = "one arm per replication" if len(self._shape) == 1 else "one arm per learner and replication"
-            each = each if self._n_places is None else "one arm per position and replication"
+            if self._n_places is not None:
+                each = "one arm per position and replication"
+            elif len(self._shape) > 1:
+                each = "one arm per learner and replication"
+            else:
+                each = "one arm per replication"
             raise PlayError(f"the agent's action has shape {array.shape}, expected {self._action_shape}: {each}")
         if array.dtype.kind not in "iu":
             raise PlayError(f"the agent's action has dtype {array.dtype}, expected int64: arms are counted from 0")

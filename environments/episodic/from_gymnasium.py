@@ -73,7 +73,8 @@ class FromGymnasium(BaseEnvironment):
         self._first_action = int(first.action_space.start)
         n_arms = int(first.action_space.n)
         self._ended = math.prod(self._sizes)  # the extra state
-        episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps if episode is None else episode
+        if episode is None:
+            episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps
         if episode is None:
             raise ValueError("has no time limit: pass the number of rounds in an episode, such as episode=100")
         self._episode = at_least("episode", episode, 1)
@@ -82,7 +83,8 @@ class FromGymnasium(BaseEnvironment):
         if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:
             self._table = TransitionTable(table, self._state_of, self._ended, self._first_action, n_arms)
         self._range = _reward_range(reward_range, self._table)
-        self._table = self._table if use_table else None
+        if not use_table:  # it may still have given the reward range
+            self._table = None
         self.regret_unknown = self._table is None
         if self._table is not None:
             values = self._table.best_values(self._episode)
@@ -104,8 +106,7 @@ class FromGymnasium(BaseEnvironment):
         """Refuse options that are no dictionary, and an id that imports a module: declarations run no code."""
         if not isinstance(options := given.get("options"), Mapping | None):
             raise ValueError(f"options must be a dictionary, such as {{'is_slippery': False}}, got {_brief(options)}")
-        if isinstance(name := given.get("id"), str) and ":" in name:
-            raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
+        _check_id(given.get("id"))
         return given
 
     def observe(self, t: int) -> FloatArray:
@@ -210,8 +211,15 @@ class _Copy:
         return observation, reward, terminated or truncated
 
 
+def _check_id(name: Any) -> None:
+    """Refuse an id of the form "module:Env-v0", for which Gymnasium would import the module."""
+    if isinstance(name, str) and ":" in name:
+        raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
+
+
 def _make(gymnasium: Any, name: str, options: Mapping[str, Any]) -> Any:
     """One copy, without its time limit and without Gymnasium's checker, which warns for each copy."""
+    _check_id(name)  # again: a stored default does not pass through `resolve`
     if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
         raise ValueError(f"options cannot set {taken[0]}: leave it out; the time limit is the parameter episode")
     try:

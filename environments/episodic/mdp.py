@@ -47,7 +47,7 @@ def move(
     state: IntArray, action: IntArray, rewards: FloatArray, gaps: FloatArray, reached: FloatArray,
     noise: FloatArray, uniform: FloatArray, reward: FloatArray, regret: FloatArray, following: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Pay, and write the ``following`` state, whose distribution function is ``reached``, (S, K, S)."""
+    """Write reward, regret and the ``following`` state, whose distribution function is ``reached``, (S, K, S)."""
     for b in range(state.size):
         s, a = unsigned(state[b]), unsigned(action[b])
         reward[b] = 1.0 if noise[b] < rewards[s, a] else 0.0
@@ -115,7 +115,7 @@ class MDP(BaseEnvironment):
         return out
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle: what the best policy does, shape (B,)."""
+        """The action of the optimal policy, for the oracle: shape (B,)."""
         best: IntArray = self._best[self._round(t), self._state]
         return best
 
@@ -125,7 +125,7 @@ class MDP(BaseEnvironment):
 
 
 def _checked(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
-    """The arrays, if they describe a process."""
+    """Return transitions and rewards as arrays, after checking that they describe an MDP."""
     try:
         moves, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)
     except ValueError:

@@ -116,7 +116,7 @@ class PreferredEpisodes(MDP):
         return Feedback(half, regret[0] + regret[1])
 
     def best_action(self, t: int) -> IntArray:
-        """For the oracle, which never asks: shape (B,)."""
+        """The optimal pair of actions, for the oracle, which never asks: shape (B,)."""
         if (h := self._round(t)) == len(self._best):
             return np.zeros(self._pair.shape[1], dtype=np.int64)
         first, second = self._best[h][self._pair]

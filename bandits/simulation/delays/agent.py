@@ -21,9 +21,10 @@ from typing import Any
 
 import numpy as np
 
+from ...interfaces import SupportsLearnEach, SupportsPendingPlays, SupportsRecommendation, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.streams import Streams
-from ...protocol import Agent, Feedback, Problem, method
+from ...protocol import Agent, Feedback, Problem
 from .arm_reset import ArmReset
 from .masked_update import MaskedUpdate
 from .queues import ConstantDelayQueue, DelayedRewards, DelayQueue, RandomDelayQueue
@@ -40,7 +41,7 @@ class DelayedAgent:
         arrivals: When rewards arrive.
         streams: Random streams of the batch; delays are drawn from ``delay``.
         horizon: Last round; rewards that would arrive later are dropped.
-        renewed: `Environment.renewed`, if arms are replaced.
+        renewed: The environment's ``renewed``, if arms are replaced.
 
     Attributes:
         agent: The agent.
@@ -60,16 +61,16 @@ class DelayedAgent:
         self._round_state = RoundState(agent, problem)
         self._learn_each = None if self._round_state.needed else learns_each(agent)
         in_turns = self._learn_each is None or self._every > 1 or renewed is not None
-        self._queue: DelayQueue = (
-            ConstantDelayQueue(arrivals, streams.delay, horizon)
-            if arrivals.together
-            else RandomDelayQueue(arrivals, streams.delay, horizon, in_turns=in_turns)
-        )
+        self._queue: DelayQueue
+        if arrivals.together:
+            self._queue = ConstantDelayQueue(arrivals, streams.delay, horizon)
+        else:
+            self._queue = RandomDelayQueue(arrivals, streams.delay, horizon, in_turns=in_turns)
         self._masked_update = MaskedUpdate(agent, problem, streams.size)
-        self._played = method(agent, "played")
+        self._played = agent.played if supports(agent, SupportsPendingPlays) else None
         self._context: Any = None
-        if answer := method(agent, "answer"):
-            self.answer = answer
+        if supports(agent, SupportsRecommendation):
+            self.answer = agent.answer
         self._regret = np.full(streams.size, np.nan)  # for the log alone
         self._lists = problem.n_places is not None
         self._renewed = renewed
@@ -110,22 +111,23 @@ class DelayedAgent:
             notes.append(self._arm_reset.times[action, self._lane])
         if self._lists:
             notes.append(action)
-        self._queue.send(t, action[0] if self._lists else action, feedback.reward, notes)
+            action = action[0]  # a queue holds one arm for each play, so the slate travels as a note
+        self._queue.send(t, action, feedback.reward, notes)
 
     def _receive(self, t: int) -> Iterator[tuple[int, DelayedRewards]]:
-        """What arrives in round t, and the round that it counts for.
+        """Yield the rewards that arrive in round t, each group with the round that it counts for.
 
         Rewards of a batch count as those of its rounds: an agent that draws random numbers needs different ones.
         """
         for turn, rewards in enumerate(self._queue.receive(t)):
             if self._arm_reset is not None:
-                rewards = self._of_present_arms(rewards, self._arm_reset.times)
+                rewards = self._without_replaced_arms(rewards, self._arm_reset.times)
             if self._lists:
                 rewards = rewards._replace(action=rewards.notes[-1], notes=rewards.notes[:-1])
             yield min(t - self._every + 1 + turn, t), rewards
 
     def _learn_all(self, t: int, learn_each: Callable[..., None]) -> None:
-        """Hand over what arrives; all that counts for round t in one call, so each has a random number of its own."""
+        """Pass on the rewards that arrive. Those for round t go in one call, so each has its own random number."""
         last: list[tuple[IntArray, FloatArray, IntArray | None]] = []
         for then, (action, reward, _, arrived, lanes) in self._receive(t):
             if arrived is not None:
@@ -146,25 +148,28 @@ class DelayedAgent:
         action, reward, notes, arrived, _ = rewards
         feedback = Feedback(reward, self._regret, *self._round_state.remind(t, notes))
         if self._lists and arrived is not None and feedback.observations is not None:
-            feedback.observations[:, ~arrived] = np.nan  # as if nobody had looked
+            feedback.observations[:, ~arrived] = np.nan  # as if no position was examined
         if arrived is None or self._lists:
             self.agent.update(t, action, feedback)
         else:
             self._masked_update.update(t, action, feedback, arrived)
 
-    def _of_present_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
-        """Without the rewards of arms that were replaced after the play."""
+    def _without_replaced_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
+        """Mask the rewards of arms that were replaced after the play."""
         *notes, then = rewards.notes
-        present = then == times[rewards.action, self._lane]
-        arrived = present if rewards.arrived is None else present & rewards.arrived
+        arrived = then == times[rewards.action, self._lane]
+        if rewards.arrived is not None:
+            arrived &= rewards.arrived
         return rewards._replace(notes=notes, arrived=None if arrived.all() else arrived)
 
 
 def learns_each(agent: Agent) -> Callable[..., None] | None:
     """The agent's ``learn_each``; None if it has none, or an `update` that was written after it."""
+    if not supports(agent, SupportsLearnEach):
+        return None
     for cls in type(agent).__mro__:
         if "learn_each" in vars(cls):
-            return agent.learn_each  # type: ignore[attr-defined,no-any-return]  # optional
+            return agent.learn_each
         if "update" in vars(cls):
             return None
     return None

@@ -18,9 +18,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
+from ...interfaces import SupportsMaskedUpdate, supports
 from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
-from ...protocol import Abilities, Agent, Feedback, Problem, method
+from ...protocol import Abilities, Agent, Feedback, Problem
 from ..state import Leaf, leaves, part
 
 Words = NDArray[np.uint64]  # floats and whole numbers alike, so that kernels are compiled once
@@ -61,7 +62,7 @@ class MaskedUpdate:
         self._agent = agent
         self._problem = problem
         self._size = size
-        self._own = method(agent, "update_some")
+        self._own = agent.update_some if supports(agent, SupportsMaskedUpdate) else None
         self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
         self._arrays: list[tuple[Leaf, Words | None]] = []
         self._checked = type(agent).__module__.startswith("bandits.")  # tests have checked these
@@ -74,7 +75,7 @@ class MaskedUpdate:
         if not (self._arrays and self._n_arms):  # else update may have replaced some
             self._arrays = [*self._find_arrays()]
         if not self._checked:
-            self._refuse_what_stays(t, action, feedback, seen)
+            self._check_restorable(t, action, feedback, seen)
             self._checked = bool(seen.any())
         lanes = np.flatnonzero(~seen)
         aside = [
@@ -86,15 +87,17 @@ class MaskedUpdate:
                 leaf.value[..., lanes] = values
             else:
                 put_back(table, lanes, action, values)
-        for leaf, _ in () if self._n_arms else self._arrays:
+        if self._n_arms:  # such an agent replaces no array
+            return
+        for leaf, _ in self._arrays:  # a new array in the place of an old one needs the old entries, too
             now = part(leaf.holder, leaf.name)
             if now is not leaf.value and isinstance(now, np.ndarray) and now.shape == leaf.value.shape:
                 now[..., lanes] = leaf.value[..., lanes]
 
-    def _refuse_what_stays(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        """Refuse an agent that learns where it should not in what cannot be put back: lists, objects, other axes.
+    def _check_restorable(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Refuse an agent whose update changes state that cannot be restored: lists, objects, other axes.
 
-        Two copies learn the same where rewards have arrived. Elsewhere they get different things.
+        Two copies get the same rewards where ``seen`` is true, and different ones elsewhere. Their states must agree.
         """
         name = type(self._agent).__name__
         remedy = (
@@ -102,12 +105,12 @@ class MaskedUpdate:
             "define update_some(t, action, feedback, seen)"
         )
         low, high = self._problem.reward_range or (0.0, 1.0)
-        differently = replace(
-            feedback,
-            reward=np.where(seen, feedback.reward, np.where(feedback.reward == low, high, low)),
-            observations=feedback.observations if feedback.observations is None else feedback.observations + ~seen,
-        )
-        rounds = (action, feedback), (np.where(seen, action, (action + 1) % self._problem.n_arms), differently)
+        other_action = np.where(seen, action, (action + 1) % self._problem.n_arms)
+        other_reward = np.where(feedback.reward == low, high, low)
+        other_feedback = replace(feedback, reward=np.where(seen, feedback.reward, other_reward))
+        if feedback.observations is not None:
+            other_feedback.observations = feedback.observations + ~seen
+        rounds = (action, feedback), (other_action, other_feedback)
         before = {leaf.path: leaf.value for leaf in leaves(self._agent)}
         after: list[dict[Any, Any]] = []
         for arguments in rounds:
@@ -121,12 +124,12 @@ class MaskedUpdate:
             states: list[Any] = [state.get(path) for state in (before, *after)]
             if all(getattr(state, "shape", ())[-1:] == (self._size,) for state in states):
                 states = [state[..., seen] for state in states]  # the rest is put back
-            if self._may_be_of_replications(path, states[1]) and not _same(*states[1:]):
+            if self._may_be_per_replication(path, states[1]) and not _same(*states[1:]):
                 does = "changes" if path in before else "grows"
                 raise PlayError(f"{name}.{path[0]} {does} with each update, but {remedy}")
 
-    def _may_be_of_replications(self, path: tuple[Any, ...], value: Any) -> bool:
-        """Whether a part of the state is more than a number for all, or scratch for one replication after the other."""
+    def _may_be_per_replication(self, path: tuple[Any, ...], value: Any) -> bool:
+        """Whether a part of the state may hold data of single replications: a shared number or scratch does not."""
         if any(isinstance(name, int) for name in path):
             return True
         if isinstance(value, np.ndarray):
@@ -144,7 +147,7 @@ class MaskedUpdate:
 
 
 def _same(a: Any, b: Any) -> bool:
-    """Whether two parts of a state are equal; True where nobody can tell, as of open files."""
+    """Whether two parts of a state are equal; True if they cannot be compared, as open files cannot."""
     with suppress(Exception):
         return pickle.dumps(a) == pickle.dumps(b)
     return True

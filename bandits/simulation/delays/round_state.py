@@ -41,19 +41,21 @@ class RoundState:
         return self._names != ()
 
     def notes(self, context: Any, action: IntArray | None = None) -> list[NDArray[Any]]:
-        """What to keep of the round in which the agent has just acted. It may change in the next one: copy it.
+        """Return the arrays to keep of the round in which the agent has just acted. They may change: copy them.
 
         Args:
-            context: Of the round.
+            context: The context of the round.
             action: Arms that were played; None keeps what the agent needs to learn from any arm.
         """
         if self._names is None:
             return [context]
         notes = [getattr(holder, name) for holder, name in self._where]
-        return notes if action is None or not self._played_arm_only else [self._of_arm(note, action) for note in notes]
+        if action is None or not self._played_arm_only:
+            return notes
+        return [self._of_arm(note, action) for note in notes]
 
     def _of_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
-        """(.., K, B) as (.., 1, B)."""
+        """Reduce an array (.., K, B) to the entries of the arm played, (.., 1, B)."""
         if note.shape[-2] != self._n_arms:
             return note
         played = put_aside(note.reshape(-1, *note.shape[-2:]), np.arange(action.size), action)

@@ -44,7 +44,7 @@ class Arrivals:
     window: int | None = None
 
     def __post_init__(self) -> None:
-        """Check what was given."""
+        """Check the parameters."""
         delays = np.array([self.mean]) if self._listed is None else self._listed
         if delays.ndim != 1 or not delays.size or not (delays >= 0).all():
             raise BadParameter(f"delay must be at least 0 rounds, got {self.delay}")
@@ -57,7 +57,7 @@ class Arrivals:
 
     @staticmethod
     def of(parameters: Mapping[str, Any]) -> Arrivals | None:
-        """Those among the parameters of an environment; None if there are none."""
+        """Return the delay model among the parameters of an environment; None if they have none."""
         own = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
         return Arrivals(**own) if own else None
 
@@ -116,7 +116,11 @@ class Arrivals:
     @property
     def usual(self) -> float:
         """Rounds within which nearly all rewards arrive, to choose sizes by."""
-        most = 4.0 * self.mean if self._listed is None else self._listed[np.isfinite(self._listed)].max(initial=0.0)
+        if self._listed is None:
+            most = 4.0 * self.mean  # 98 % of exponential delays
+        else:
+            finite = self._listed[np.isfinite(self._listed)]
+            most = finite.max(initial=0.0)
         return max(float(most), self.window or 0) + self.batch_every
 
     @property
@@ -152,7 +156,7 @@ class Arrivals:
         return delay, reward
 
     def _drawn(self, t: int, stream: Any) -> FloatArray:
-        """Delays before anything else, (B,)."""
+        """Draw the delays, (B,), before the window, missing rewards and batches apply."""
         if self._listed is None:
             return np.asarray(self.mean * stream.exponential(t))
         if self._listed.size == 1:

@@ -14,11 +14,12 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, PlayError, UnsupportedProblem
+from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import BoolArray, IntArray, empty
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
 from ...problem import GrowingArms, Population
-from ...protocol import Agent, Feedback, Problem, method
+from ...protocol import Agent, Feedback, Problem
 from ..validation import RoundValidator
 
 _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
@@ -81,12 +82,14 @@ class Copies:
         own = Streams(seed, lanes, n * streams.first)
         self.agent = build(alone, own)
         own.agent.earliest = own.ties.earliest = 1
-        self._pending = method(self.agent, "played")
+        self._pending = self.agent.played if supports(self.agent, SupportsPendingPlays) else None
         self._validator = RoundValidator(alone, lanes, streams.first, copies=n)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose an arm for each copy: int64, shape (n, B). The copies of a replication see the same context."""
-        action = self._validator.action(self.agent.act(t, None if context is None else self._repeated(context)))
+        if context is not None:
+            context = self._repeated(context)
+        action = self._validator.action(self.agent.act(t, context))
         if self._inactive is not None and (lane := _first_absent(action, self._inactive(t))) >= 0:
             raise PlayError(f"the learner chose arm {action[lane]}, which problem.absent(t) marks as absent")
         self._action[:] = self._by_copy(action)
@@ -136,9 +139,9 @@ class Copies:
         return lanes.reshape(-1, self._n).T
 
     def _by_lane(self, values: NDArray[Any]) -> NDArray[Any]:
-        """(.., n, B) as (.., n B)."""
+        """Merge the axes of copies and replications: (.., n, B) to (.., n B)."""
         return np.ascontiguousarray(values.swapaxes(-1, -2)).reshape(*values.shape[:-2], -1)
 
     def _repeated(self, values: NDArray[Any]) -> NDArray[Any]:
-        """(.., B) as (.., n B)."""
+        """Repeat each replication for its copies: (.., B) to (.., n B)."""
         return np.repeat(values, self._n, axis=-1)

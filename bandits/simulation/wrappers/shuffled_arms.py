@@ -11,9 +11,10 @@ from typing import Any
 
 import numpy as np
 
+from ...interfaces import SupportsRecommendation, supports
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
-from ...protocol import Agent, Feedback, Problem, method
+from ...protocol import Agent, Feedback, Problem
 from ..validation import RoundValidator
 
 
@@ -33,7 +34,8 @@ class Shuffled:
         self.agent = agent
         self._order = order
         self._back = np.argsort(order, axis=0)
-        if method(agent, "answer"):
+        if supports(agent, SupportsRecommendation):
+            self._inner_answer = agent.answer
             self.answer = self._translated
         self._lists = problem.n_places is not None
         self._lane = np.arange(streams.size)
@@ -55,12 +57,12 @@ class Shuffled:
 
     def _translated(self) -> IntArray:
         """The agent's recommendation, -1 where it is undecided."""
-        answer: IntArray = self.agent.answer()  # type: ignore[attr-defined]  # see the constructor
+        answer = self._inner_answer()
         return np.where(answer < 0, answer, self._order[answer, self._lane])
 
 
 def why_not_shuffled(problem: Problem) -> str | None:
-    """How an agent tells arms apart before it plays, so that they cannot change names; None where all look alike."""
+    """Return the reason why the arms cannot be shuffled: what tells them apart beforehand. None if nothing does."""
     sd, context = problem.noise_sd, problem.context
     reasons = {
         "the environment is multi-agent": problem.n_learners is not None,

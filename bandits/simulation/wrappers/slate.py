@@ -38,18 +38,16 @@ class SlateAgent:
         self._lane = np.arange(size)
         self._absent = problem.absent
         self._regret = np.full(size, np.nan)
-        alone = problem.n_places == 1
-        self.problem = dataclasses.replace(
-            problem, n_places=None, looks=None, absent=problem.absent if alone else self.taken
-        )
+        absent = problem.absent if problem.n_places == 1 else self.taken  # a single position excludes nothing
+        self.problem = dataclasses.replace(problem, n_places=None, looks=None, absent=absent)
 
     def __getattr__(self, name: str) -> Any:
-        """What the agent offers or needs, as far as it means the same for a slate."""
+        """Forward the agent's optional methods and declarations that mean the same for a slate."""
         return getattr(self.agent, name) if name in _AS_THE_AGENT else object.__getattribute__(self, name)
 
     @property
     def remembers(self) -> tuple[str, ...] | None:
-        """What the agent remembers; None where it is asked again instead, with the old context."""
+        """The paths of the arrays that the agent remembers; None if it is asked again with the old context."""
         names = Abilities.of(self.agent).remembers
         if names is None or (names and self.problem.context is not None):
             return None
@@ -75,7 +73,7 @@ class SlateAgent:
         return self._list
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Learn from what was seen."""
+        """Learn from the positions that were examined."""
         if self._learn_each is not None:
             self._learn_each(t, *feedback.seen(action))
             return
