@@ -52,6 +52,13 @@ def test_a_sparse_arff_row_omits_zeros_and_first_categories(saved):
     pd.testing.assert_frame_equal(read_table(saved(sparse)).frame, read_table(saved(DENSE)).frame)
 
 
+def test_nominal_numbers_are_categories(saved):
+    file = saved(DENSE.replace("?", "2"))
+    assert built("classification", data=file, label="class").note == "5 features; one-hot: grade."
+    with pytest.raises(BadParameter, match=r"label is missing.*such as label='class'"):
+        built("classification", data=file)
+
+
 def test_arff_strings_have_either_quote(saved):
     rows = ["plain,1", r"'it\'s, \"so\"', 2", '"Zoë\'s" ,3']
     content = "@relation r\n@attribute text string\n@attribute n integer\n@data\n" + "\n".join(rows)
@@ -67,6 +74,13 @@ def test_libsvm_has_a_label_and_a_column_for_each_index(saved):
         read_table(saved("1 3:1 2:1\n"))
     with pytest.raises(BadParameter, match="several labels"):
         read_table(saved("1,2 1:1 2:1\n"))
+
+
+def test_libsvm_plays_without_a_suffix_or_a_label(saved, tmp_path, monkeypatch):
+    pytest.importorskip("sklearn")
+    saved("+1 1:0.5 7:-2\n-1 2:1\n")
+    monkeypatch.chdir(tmp_path)
+    assert built("classification", data="table").problem.arm_names == ("-1", "1")
 
 
 def test_libsvm_says_what_to_install(saved, monkeypatch):
