@@ -60,7 +60,7 @@ class PyPop7(OptimiserAgent):
     def make(
         box: FloatArray, seed: int, *, method: str, width: float, evaluations: int = OF_A_SWARM
     ) -> Callable[[Any], FloatArray]:
-        """What minimises a function."""
+        """Return the minimiser: it takes a function, and returns its best point."""
         module, _, cls = method.rpartition(".")
         optimiser = getattr(needed(f"pypop7.optimizers.{module}"), cls, None)
         if optimiser is None:

@@ -7,6 +7,7 @@ import random
 import threading
 import tracemalloc
 from dataclasses import replace
+from functools import partial
 
 import numpy as np
 import pytest
@@ -176,3 +177,18 @@ def test_a_swarm_declares_a_budget_that_fits_into_memory():
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert peak < 30e6
+
+
+def test_tpe_neither_follows_the_defaults_of_optuna_nor_changes_its_verbosity(monkeypatch):
+    optuna = pytest.importorskip("optuna")
+
+    def lowest(**parameters):
+        cell = replace(cell_of(VALLEY, agent("tpe", **parameters), replications=1), checkpoints=(14,))
+        return SimulationJob(cell, 1).run(0, 1)["regret"].to_pylist()
+
+    verbosity = optuna.logging.get_verbosity()
+    own = lowest()
+    assert optuna.logging.get_verbosity() == verbosity != optuna.logging.ERROR
+    others = {"multivariate": False, "constant_liar": False, "n_startup_trials": 3, "n_ei_candidates": 2}
+    monkeypatch.setattr(optuna.samplers, "TPESampler", partial(optuna.samplers.TPESampler, **others))
+    assert lowest() == own != lowest(multivariate=False)
