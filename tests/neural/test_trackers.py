@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 from dataclasses import replace
 
@@ -128,6 +129,32 @@ def test_a_trainer_logs_its_metrics_and_repeats_them(tmp_path):
         assert len(reported) == 2 and reported.items() <= logged.items()
     stopped = replace(job_of("trainer"), until=Until("loss", 2)).run(0, 1).rows.to_pylist()
     assert stopped == [row for row in first.to_pylist() if row["step"] == 2 and row["metric"] != "eval_loss"]
+
+
+@pytest.mark.parametrize(("fault", "diverged"), [("weights", True), ("overflow", True), ("one batch", False)])
+def test_a_trainer_that_has_diverged_logs_nan_and_not_a_loss_of_0(tmp_path, fault, diverged):
+    """After an overflow the weights stay finite, because gradients are clipped to 0."""
+    from transformers import Trainer, TrainingArguments
+
+    class Line(torch.nn.Linear):
+        calls = 0
+
+        def forward(self, x, labels):
+            self.calls += 1
+            error = super().forward(x).squeeze(1) - labels
+            if fault == "weights":
+                return {"loss": error.mean() * math.nan}
+            if fault == "overflow":
+                return {"loss": (1e18 * (error + 99)).square().mean()}
+            return {"loss": error.square().mean() + (math.nan if self.calls == 2 else 0.0)}
+
+    rows = [{"x": torch.tensor([i / 8]), "labels": i / 4} for i in range(8)]
+    options = TrainingArguments(tmp_path, use_cpu=True, save_strategy="no", max_steps=4, logging_steps=2)
+    batch = Batch(0, [0], torch.device("cpu"))
+    Trainer(Line(1, 1), options, None, rows, callbacks=[batch.trainer_callback()]).train()
+    is_nan = {(step, metric): math.isnan(values[0]) for step, metric, values in batch.rows}
+    assert is_nan[2, "loss"] == is_nan[4, "loss"] == is_nan[4, "train_loss"] == diverged
+    assert not is_nan[4, "learning_rate"]
 
 
 def test_a_trainer_trains_one_replication():
