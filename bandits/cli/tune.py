@@ -36,7 +36,7 @@ def tune(
     execution: Execution,
     display: Display,
     metric: Annotated[
-        str | None, Option(help="What decides which is best, such as psnr: a metric, or a word that is printed.")
+        str | None, Option(help="The objective, such as psnr: a logged metric, or a word that a command prints.")
     ] = None,
     goal: Annotated[Literal["min", "max"] | None, Option(help="Whether less or more of it is better.")] = None,
     by: Annotated[
@@ -86,8 +86,6 @@ def tune(
         for flag, given in flags.items():
             if given:
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
-        if player is not None and player.name == "asha":
-            raise BadParameter("--by asha needs a neural experiment, whose trials log their steps: use --by tpe")
         _search(target, metric, goal, budget, player, changes, execution, out, display, items)
         return
     if items is not None:
@@ -155,15 +153,25 @@ def _search(
         if not display.quiet:
             remark(f"{number:>4}  {attempt.label}  {attempt.error or f'{attempt.value:.6g}'}")
 
-    try:  # a function in a thread cannot be stopped, so there a termination signal ends the process at once
-        with terminate_as_interrupt() if isinstance(function, Command) or timeout else nullcontext():
+    # A function in a thread cannot be stopped, so there a termination signal ends the process at once.
+    in_processes = isinstance(function, Command) or timeout
+    try:
+        with terminate_as_interrupt() if in_processes else nullcontext():
             run = partial(search, function, space, tries=budget, goal=goal, by=by, items=lines)
             result = run(at_once=at_once, seed=seed, out=out, tell=tell)
     except KeyboardInterrupt:
         raise BanditsError(f"interrupted. To continue, repeat the command with {as_typed(['--out', out])}") from None
-    if not display.as_json:
+    if display.as_json:
+        _print_json(result, out, function, parsed)
+    else:
         _print(result, out)
-        return
+
+
+def _print_json(result: SearchResult, out: str, function: Any, parsed: dict[str, dict[str, Any]]) -> None:
+    """Print the result as JSON. ``parsed`` has, by hyperparameter, the values of the texts that a command got."""
+    from ..applications.tuning.command import Command
+    from ..applications.tuning.process import as_typed
+
     best = None if result.best is None else asdict(result.best)
     second = {} if result.runner_up is None else {"runner_up": asdict(result.runner_up)}
     if best is not None and isinstance(function, Command):
@@ -189,7 +197,8 @@ def _function(target: str, timeout: float | None) -> Any:
 def _print(result: SearchResult, folder: str) -> None:
     import pandas as pd
 
-    for line in str(result).split("\n") if result.n_items else [str(result)]:
+    summary = str(result).split("\n") if result.n_items else [str(result)]
+    for line in summary:
         say(line)
     if result.best is None:
         raise BanditsError("no try has worked")

@@ -77,11 +77,15 @@ def _conclude(tuned: Tuned, display: Display) -> None:
     if display.as_json:
         trials = ranking(log)
         more = {
-            "best": None if tuned.best is None else tuned.best.label,
-            "settings": None if tuned.best is None else trials[0].settings,
+            "best": None,
+            "settings": None,
             "spent": {facts.trial: n for facts, n in zip(log.trials, tuned.spent, strict=True)},
             "steps": log.search.get("steps"),
             "trials": [trial.as_row() for trial in trials],
         }
-    remedy = None if "space" in log.search else f"the same command, with {as_typed(['--out', tuned.run.place])}"
+        if tuned.best is not None:
+            more.update(best=tuned.best.label, settings=trials[0].settings)
+    remedy = None
+    if "space" not in log.search:  # `bandits resume` continues only a search over ranges
+        remedy = f"the same command, with {as_typed(['--out', tuned.run.place])}"
     conclude(tuned.run, display, remedy, more)

@@ -14,11 +14,11 @@ References:
 
 from __future__ import annotations
 
-import heapq
 import math
-from collections.abc import Callable, Mapping, Sequence
+from bisect import insort
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from ...errors import BadParameter, did_you_mean
 from ...neural.checks import at_least
@@ -46,7 +46,7 @@ class AshaOptions:
 
     @classmethod
     def of(cls, parameters: Mapping[str, Any]) -> AshaOptions:
-        """Read and check them.
+        """Read and check the parameters.
 
         Raises:
             BadParameter: One is unknown, or has a wrong value.
@@ -84,51 +84,62 @@ class Leg(NamedTuple):
     rung: int
 
 
+class Trials(Protocol):
+    """The source of new trials, which are numbered from 0."""
+
+    def exists(self, trial: int) -> bool:
+        """Whether there is a trial with this number, which is at most the next."""
+
+    def learn(self, trial: int, cost: float) -> None:
+        """Take the cost of a trial at the first rung."""
+
+
 class Asha:
-    """The schedule of a search. With one rung, every trial runs to its end.
+    """A `Planner` that asks for legs. With one rung, every trial runs to its end.
 
     Args:
         rungs: Steps of the rungs.
         eta: Reduction factor.
         width: Number of legs that may run at once.
-        new_trial: Returns the number of a new trial; None if there are no more.
+        trials: The source of new trials.
     """
 
-    def __init__(self, rungs: Sequence[int], eta: int, width: int, new_trial: Callable[[], int | None]) -> None:
+    def __init__(self, rungs: Sequence[int], eta: int, width: int, trials: Trials) -> None:
         self._rungs = rungs
         self._eta = eta
         self._width = width
-        self._new_trial = new_trial
+        self._trials = trials
+        self._n_started = 0
         self._costs: list[dict[int, float]] = [{} for _ in rungs]  # by rung and trial
         self._begun = set[Leg]()
-        self._running: list[tuple[int, Leg]] = []  # a heap, by the simulated time of their ends
+        self._running: list[tuple[int, Leg]] = []  # sorted by the simulated time of their ends
         self._now = 0
 
-    def ask(self) -> Leg | None:
-        """Start a leg; None if the result of `awaited` is needed first, or the search is over."""
-        leg = self._choose() if len(self._running) < self._width else None
-        if leg is not None:
+    def ask(self) -> list[Leg]:
+        """Start legs while there is room. Return all that are running, in the order in which they end."""
+        while len(self._running) < self._width and (leg := self._choose()) is not None:
             self._begun.add(leg)
-            heapq.heappush(self._running, (self._now + self._rungs[leg.rung], leg))
-        return leg
+            insort(self._running, (self._now + self._rungs[leg.rung], leg))
+        return [leg for _, leg in self._running]
 
-    @property
-    def awaited(self) -> Leg | None:
-        """The leg whose result is taken next; None if none is running."""
-        return self._running[0][1] if self._running else None
-
-    def tell(self, cost: float) -> None:
-        """Take the result of `awaited`. Less is better; a trial that failed or diverged costs infinity."""
-        self._now, leg = heapq.heappop(self._running)
-        self._costs[leg.rung][leg.trial] = cost
+    def tell(self, costs: Sequence[float]) -> None:
+        """Take the costs of the legs that end first. A trial that failed or diverged costs infinity."""
+        for cost in costs:
+            self._now, leg = self._running.pop(0)
+            self._costs[leg.rung][leg.trial] = cost
+            if leg.rung == 0:
+                self._trials.learn(leg.trial, cost)
 
     def _choose(self) -> Leg | None:
         if leg := self._promotion(self._eta):
             return leg
-        if (trial := self._new_trial()) is not None:
-            return Leg(trial, 0)
+        if self._trials.exists(self._n_started):
+            self._n_started += 1
+            return Leg(self._n_started - 1, 0)
         has_winner = any(map(math.isfinite, self._costs[-1].values()))
-        return None if self._running or has_winner else self._promotion(1)  # few trials fill no rung: take the best
+        if self._running or has_winner:
+            return None
+        return self._promotion(1)  # few trials fill no rung: take the best
 
     def _promotion(self, eta: int) -> Leg | None:
         """The best trial that is among the best 1 / eta of a rung and has not gone on, from the highest rung."""

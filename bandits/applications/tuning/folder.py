@@ -13,7 +13,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...errors import RunFolderError
 from ...runs.provenance import versions
@@ -21,46 +21,61 @@ from ...text.csv_cells import csv_cell
 from .command import Command
 from .process import as_typed
 
+TRIES = "tries.csv"
 COLUMNS = ("value", "seconds", "error")  # of a try, beside its settings
 FORMAT = 2  # a folder without one was begun by version 0.2.0
 LARGEST_SCRIPT = 2**20  # bytes; a larger file that a command names is not compared
 
 
+class StoredTry(NamedTuple):
+    """A line of tries.csv, with its settings as text."""
+
+    cells: list[str]
+    value: float
+    seconds: float
+    error: str
+
+
 def is_of_first_format(out: str | Path | None) -> bool:
     """Whether version 0.2.0 began a search there. It goes on with that version's values and starting points."""
-    return out is not None and "format" not in (_declaration_in(Path(out)) or {"format": FORMAT})
+    stored = None if out is None else _declaration_in(Path(out))
+    return stored is not None and "format" not in stored
 
 
 class SearchFolder:
-    """The tries of a folder, if there is one.
+    """The stored tries of a search. Nothing is read or written before `open`, and nothing at all without a folder.
 
     Args:
         out: The folder, or None.
-        declared: What must be the same for a search to go on, beside its objective.
-        function: The objective.
-        any_order: Whether a stored try is found by its settings, wherever it stands. Else they must come in order.
 
-    Raises:
-        RunFolderError: The folder holds something else, or cannot be written.
+    Attributes:
+        begun_with: Versions of the packages with which the search began, as far as they are known.
     """
 
-    def __init__(
-        self,
-        out: str | Path | None,
-        declared: Mapping[str, Any],
-        function: Callable[..., float],
-        any_order: bool = False,
-    ) -> None:
-        self._file = None if out is None else Path(out) / "tries.csv"
-        self._rows = deque[tuple[list[str], float, float, str]]()
-        self._by_cells = defaultdict[tuple[object, ...], deque[tuple[float, float, str]]](deque)
-        if self._file is None:
+    def __init__(self, out: str | Path | None) -> None:
+        self._folder = None if out is None else Path(out)
+        self._stored = None if self._folder is None else _declaration_in(self._folder)
+        self.begun_with: Mapping[str, str] = versions() if self._stored is None else self._stored.get("versions", {})
+        self._rows: list[StoredTry] = []
+        self._by_cells = defaultdict[tuple[object, ...], deque[StoredTry]](deque)
+
+    def open(self, declared: Mapping[str, Any], function: Callable[..., float], *, any_order: bool) -> None:
+        """Create the folder, or read the tries that it has.
+
+        Args:
+            declared: Arguments of the search, which must stay the same when it is resumed.
+            function: The objective.
+            any_order: Whether a stored try is found by its settings, wherever it stands. Else they must come in order.
+
+        Raises:
+            RunFolderError: The folder holds something else, or cannot be written.
+        """
+        folder = self._folder
+        if folder is None:
             return
-        folder = self._file.parent
         objective, code = _described(function)
         declared = {**declared, **objective}
-        stored = _declaration_in(folder)
-        self._versions: Mapping[str, str] = (stored or {}).get("versions", {})
+        stored = self._stored
         try:
             if stored is None:
                 folder.mkdir(parents=True, exist_ok=True)
@@ -70,57 +85,65 @@ class SearchFolder:
                 stored = {"format": FORMAT, "versions": versions()}
             else:
                 _compare(folder, stored, declared, code)
-                self._read(self._file, len(declared["settings"]))
+                self._rows = _read_tries(folder / TRIES, len(declared["settings"]))
             if (whole := declared | {"code": code} | stored) != stored:
                 (folder / "search.json").write_text(json.dumps(whole, indent=1), encoding="utf-8")
         except OSError as error:
             raise RunFolderError(f"cannot use {error.filename}: {error.strerror}. Choose another folder") from error
-        while any_order and self._rows:
-            row = self._rows.popleft()
-            self._by_cells[tuple(row[0])].append(row[1:])
+        if any_order:
+            for row in self._rows:
+                self._by_cells[tuple(row.cells)].append(row)
+            self._rows = []
 
-    def _read(self, file: Path, n_settings: int) -> None:
-        """A last line that a killed search left unfinished is cut off, and tried again."""
-        content = file.read_bytes()
-        whole = content[: content.rfind(b"\n") + 1]
-        try:
-            _, *rows = filter(None, csv.reader(io.StringIO(whole.decode("utf-8"), newline="")))
-            for row in rows:
-                value, seconds, error = row[n_settings:]
-                self._rows.append((row[:n_settings], float(value), float(seconds), error))
-        except (ValueError, csv.Error) as error:
-            raise RunFolderError(f"{file} is damaged at try {len(self._rows) + 1}: choose a new folder") from error
-        if whole != content:
-            with file.open("r+b") as stream:
-                stream.truncate(len(whole))
+    def holds(self, number: int, settings: Mapping[str, Any]) -> bool:
+        """Whether the try with this number, from 0, is stored and has these settings."""
+        if number >= len(self._rows):
+            return False
+        pairs = zip(self._rows[number].cells, map(str, settings.values()), strict=True)
+        return all(cell in (text, csv_cell(text)) for cell, text in pairs)
 
-    def has_next(self, settings: Mapping[str, Any]) -> bool:
-        """Whether the next stored try has these settings."""
-        texts = map(str, settings.values())
-        return bool(self._rows) and all(
-            cell in (text, csv_cell(text)) for cell, text in zip(self._rows[0][0], texts, strict=True)
-        )
+    def take(self, number: int, settings: Mapping[str, Any]) -> StoredTry | None:
+        """Return the stored try with this number and these settings; None if the search has not come so far.
 
-    def take(self, settings: Mapping[str, Any]) -> tuple[float, float, str] | None:
-        """Value, seconds and error of the next stored try, which must have these settings; None after the last."""
+        Raises:
+            RunFolderError: The stored try has other settings.
+        """
         if found := self._by_cells.get(tuple(csv_cell(str(value)) for value in settings.values())):
             return found.popleft()
-        if self.has_next(settings):
-            return self._rows.popleft()[1:]
-        if not self._rows:
+        if self._folder is None or number >= len(self._rows):
             return None
-        then = [f"{name} {was}" for name, was in self._versions.items() if versions().get(name, was) != was]
+        if self.holds(number, settings):
+            return self._rows[number]
+        then = [f"{name} {was}" for name, was in self.begun_with.items() if versions().get(name, was) != was]
         remedy = f"It began with {', '.join(then)}: install that, or choose" if then else "Choose"
         raise RunFolderError(
-            f"cannot resume from {self._file}: the optimiser proposes different points from those stored. {remedy} a "
-            "new folder"
+            f"cannot resume from {self._folder / TRIES}: the optimiser proposes different points from those stored. "
+            f"{remedy} a new folder"
         )
 
     def write(self, *cells: Any) -> None:
         """Add a line."""
-        if self._file is not None:
-            with self._file.open("a", encoding="utf-8", newline="") as stream:
+        if self._folder is not None:
+            with (self._folder / TRIES).open("a", encoding="utf-8", newline="") as stream:
                 csv.writer(stream).writerow(csv_cell(str(cell)) for cell in cells)
+
+
+def _read_tries(file: Path, n_settings: int) -> list[StoredTry]:
+    """Read tries.csv. A last line that a killed search left unfinished is cut off, and tried again."""
+    content = file.read_bytes()
+    whole = content[: content.rfind(b"\n") + 1]
+    tries = []
+    try:
+        _, *rows = filter(None, csv.reader(io.StringIO(whole.decode("utf-8"), newline="")))
+        for row in rows:
+            value, seconds, error = row[n_settings:]
+            tries.append(StoredTry(row[:n_settings], float(value), float(seconds), error))
+    except (ValueError, csv.Error) as error:
+        raise RunFolderError(f"{file} is damaged at try {len(tries) + 1}: choose a new folder") from error
+    if whole != content:
+        with file.open("r+b") as stream:
+            stream.truncate(len(whole))
+    return tries
 
 
 def _declaration_in(folder: Path) -> dict[str, Any] | None:
@@ -147,7 +170,7 @@ def _compare(folder: Path, stored: Mapping[str, Any], declared: Mapping[str, Any
 
 
 def _described(function: Callable[..., float]) -> tuple[dict[str, Any], dict[str, str]]:
-    """What names an objective, and hashes of its code: a function's source, or the files that a command names."""
+    """Return the name of an objective, and hashes of its code: a function's source, or a command's files."""
     sources: dict[str, bytes] = {}
     fixed: list[str] = []
     if isinstance(function, Command):

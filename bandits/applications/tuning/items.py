@@ -6,20 +6,21 @@ import hashlib
 import json
 import math
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import fields, is_dataclass, replace
-from itertools import accumulate, product
+from itertools import accumulate
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from ...errors import BadParameter
+from ...interfaces import SupportsPhases, supports
 from ...numerics.streams import Streams
 from ...protocol import Feedback, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec
-from .proposers import Ranges, key_of, size_of
+from .ranges import Ranges, grid_of, key_of, real_intervals, size_of
 from .result import SearchResult, Try, summarised
 from .runner_up import runner_up
 
@@ -47,7 +48,7 @@ def lines_in(file: str) -> list[str]:
 
 
 def described(items: Sequence[Any]) -> str:
-    """Their number, and a hash by which a folder knows them again in another process."""
+    """Return the number of items and a hash, by which a folder recognises them in another process."""
     text = json.dumps(items, default=_plain, skipkeys=True)
     return f"{len(items)} items, hash {hashlib.sha256(text.encode()).hexdigest()[:12]}"
 
@@ -67,7 +68,7 @@ def _plain(value: Any) -> Any:
 
 
 class ItemPlanner:
-    """Plans as `Planner` does, for an agent that shares items: the j-th try of every setting gets the same item.
+    """A `Planner` around an agent that shares items: the j-th try of every setting gets the same item.
 
     The order of the items depends on the seed alone, so a larger budget asks for most evaluations of a smaller one.
 
@@ -76,31 +77,34 @@ class ItemPlanner:
         ranges: The search space, whose settings are the arms.
         seed: Seed of the search.
         tries: The budget.
+        at_once: Size of a batch.
         n_items: Number of items.
     """
 
-    def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, n_items: int) -> None:
+    def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, at_once: int, n_items: int) -> None:
         if not lookup("agent", spec.name).abilities.shares_items:
             raise BadParameter(f"{spec.label} does not compare settings on shared items: use correlated_halving")
-        if real := [name for name, values in ranges.items() if values.size == math.inf]:
+        if real := real_intervals(ranges):
             raise BadParameter(
                 f"a search on items needs finitely many settings, but {real[0]} is an interval of real numbers: list "
                 "its values"
             )
-        if tries < (n := int(size_of(ranges))):
+        n = int(size_of(ranges))
+        if tries < n:
             raise BadParameter(f"a budget of {tries:,} is too small for {n:,} settings: give at least one try for each")
-        rows = product(*(values.grid for values in ranges.values()))
-        grid = (dict(zip(ranges, row, strict=True)) for row in rows)
-        self._arms = [*{key_of(ranges, settings): settings for settings in grid}.values()]  # a repeated one once
+        distinct = {key_of(ranges, settings): settings for settings in grid_of(ranges, n)}
+        self._arms = list(distinct.values())
         if len(self._arms) < 2:
             raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")
         streams = Streams(seed, 1)
         problem = Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
         self._agent = spec.build(problem, streams.for_agent())
-        self._ends = [*accumulate(getattr(self._agent, "phases", [1] * tries))]
+        phases = self._agent.phases if supports(self._agent, SupportsPhases) else [1] * tries
+        self._ends = list(accumulate(phases))
         if self._ends[-1] > tries:
             raise BadParameter(f"{spec.label} plans more than the budget of {tries:,} tries: leave out its budget")
         self._ranges = ranges
+        self._at_once = at_once
         self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
         self._played: list[int] = []  # the arm of each round
         self._pulls = [0] * len(self._arms)
@@ -112,18 +116,20 @@ class ItemPlanner:
         """Number of arms."""
         return len(self._arms)
 
-    def batch(self, n: int, is_stored: Callable[[Mapping[str, Any]], bool]) -> Iterator[dict[str, Any]]:
-        """At most n settings of one phase, each with the position of its item; none after the last phase."""
+    def ask(self) -> list[dict[str, Any]]:
+        """Return a batch of settings of one phase, each with the position of its item; none after the last phase."""
         begun = len(self._played)
         end = next((end for end in self._ends if end > begun), begun)
-        for t in range(begun + 1, min(begun + n, end) + 1):
+        batch = []
+        for t in range(begun + 1, min(begun + self._at_once, end) + 1):
             arm = int(self._agent.act(t)[0])
             self._played.append(arm)
             self._pulls[arm] += 1
-            yield self._arms[arm] | {ITEM: self._order[self._pulls[arm] - 1]}
+            batch.append(self._arms[arm] | {ITEM: self._order[self._pulls[arm] - 1]})
+        return batch
 
-    def learn(self, costs: Sequence[float]) -> None:
-        """Take the costs of the last batch; less is better. A failure counts as the worst until the phase's end."""
+    def tell(self, costs: Sequence[float]) -> None:
+        """Take the costs of the batch. A failure counts as the worst until the phase's end."""
         self._costs += costs
         if len(self._costs) not in self._ends:
             return

@@ -11,6 +11,7 @@ _NUMBER = r"[-+]?(?:(?:\d+(?:\.\d+|\.(?![\w.](?<![eE])))?|\.\d+)(?:[eE][-+]?\d+)
 _TOKEN = rf"(?P<digits>{_NUMBER}(?:[,.:/_-]{_NUMBER})*)(?P<unit>%|[^\W\d_]\w*(?:[-+]\d+)?)?"
 _THOUSANDS = re.compile(r"[-+]?[1-9]\d{0,2}(?:(?:,\d{3})+\.\d+|(?:,\d{3}){2,})")
 _WRAPPER = r"(?:[\w.]+\()?[\[\"']*"  # as in tensor([0.3]) and np.float64(0.3)
+_NO_GRADIENT = re.compile(r"grad_norm\W+(?:nan|inf)")
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
@@ -21,7 +22,9 @@ def value_in(printed: str, metric: str | None) -> tuple[float, str]:
         RuntimeError: There is no such number, or it could be read in two ways.
     """
     text = "\n".join(_COLOURS.sub("", printed).replace("\N{MINUS SIGN}", "-").splitlines()).strip()
-    return _last_number(text.rpartition("\n")[2]) if metric is None else _named_number(text, metric)
+    if metric is None:
+        return _last_number(text.rpartition("\n")[2])
+    return _named_number(text, metric)
 
 
 def _last_number(line: str) -> tuple[float, str]:
@@ -40,7 +43,7 @@ def _last_number(line: str) -> tuple[float, str]:
 
 
 def _named_number(text: str, metric: str) -> tuple[float, str]:
-    """A value that is no number, such as None, counts too: an earlier epoch must not stand in for it."""
+    """Read the last value of a metric. One that is no number, such as None, is refused: no earlier one stands in."""
     name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
     sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
     below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"  # alone in the next line; among others it is a cell of a table
@@ -58,13 +61,17 @@ def _named_number(text: str, metric: str) -> tuple[float, str]:
         raise RuntimeError(f"it printed {names}: give --metric a name that only one of them has")
     if last["other"]:
         raise RuntimeError(f"the last value of '{metric}' is no number: {last['other']!r:.40}")
-    return _read(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
+    value, unit = _read(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
+    if value == 0 and _NO_GRADIENT.search(text[start:].partition("\n")[0]):  # a Trainer leaves NaN out of its loss
+        raise RuntimeError(f"training has diverged: '{metric}' is 0, but grad_norm is not finite")
+    return value, unit
 
 
 def _full_name(match: re.Match[str], metric: str) -> str:
     """A metric with its path, as in ``val/loss``, or else with the word before it, as in ``val loss``."""
     word = re.search(r"\b[^\W\d]+ \Z", match.string[max(0, match.start() - 40) : match.start()])
-    return (match["path"] or (word[0] if word else "")) + metric
+    word_before = word[0] if word else ""
+    return (match["path"] or word_before) + metric
 
 
 def _read(digits: str, unit: str) -> tuple[float, str]:

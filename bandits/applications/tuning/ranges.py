@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import islice, product
 from numbers import Integral, Real
 from typing import Any
 
@@ -32,14 +33,15 @@ class Range:
 
     @property
     def by_powers(self) -> bool:
-        """Whether 0.001 is as far from 0.01 as 0.01 from 0.1."""
+        """Whether it is searched on a logarithmic scale."""
         return not self.values and self.low > 0 and self.high >= WIDE * self.low
 
     def at(self, share: float) -> Any:
         """The value at a share of the range."""
         if self.values:
             return self.values[min(int(share * len(self.values)), len(self.values) - 1)]
-        low, high = (self.low - 0.5, self.high + 0.5) if self.whole else (self.low, self.high)
+        margin = 0.5 if self.whole else 0.0  # so that the ends are as likely as other whole numbers
+        low, high = self.low - margin, self.high + margin
         value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
         value = min(max(value, self.low), self.high)
         if self.whole:
@@ -51,17 +53,25 @@ class Range:
     @property
     def size(self) -> float:
         """Number of its values; infinite for an interval of real numbers."""
-        return len(self.values) or (int(self.high - self.low) + 1 if self.whole else math.inf)
+        if self.values:
+            return len(self.values)
+        return int(self.high - self.low) + 1 if self.whole else math.inf
 
     @property
     def grid(self) -> Sequence[Any]:
         """All its values; of an interval of real numbers, the ends."""
-        return self.values or (range(int(self.low), int(self.high) + 1) if self.whole else (self.low, self.high))
+        if self.values:
+            return self.values
+        return range(int(self.low), int(self.high) + 1) if self.whole else (self.low, self.high)
 
     def __str__(self) -> str:
         if self.values:
             return ", ".join(map(str, self.values))
-        return f"{self.low:g} to {self.high:g}{', by powers of ten' if self.by_powers else ''}"
+        interval = f"{self.low:g} to {self.high:g}"
+        return f"{interval}, by powers of ten" if self.by_powers else interval
+
+
+Ranges = Mapping[str, Range]
 
 
 def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
@@ -73,6 +83,32 @@ def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
     if not settings:
         raise BadParameter("the search space is empty: give a range for each hyperparameter, such as lr=0.0001..0.1")
     return {name: _range(name, values) for name, values in settings.items()}
+
+
+def size_of(ranges: Ranges) -> float:
+    """Return the number of different settings; infinite with an interval of real numbers."""
+    return math.prod(float(values.size) for values in ranges.values())
+
+
+def real_intervals(ranges: Ranges) -> list[str]:
+    """Return the hyperparameters that have infinitely many values."""
+    return [name for name, values in ranges.items() if values.size == math.inf]
+
+
+def settings_at(ranges: Ranges, shares: Iterable[float]) -> dict[str, Any]:
+    """Return the settings at a point of the unit cube."""
+    return {name: values.at(float(share)) for (name, values), share in zip(ranges.items(), shares, strict=True)}
+
+
+def grid_of(ranges: Ranges, most: int) -> Iterator[dict[str, Any]]:
+    """Return the first settings of the grid."""
+    rows = product(*(values.grid[:most] for values in ranges.values()))
+    return (dict(zip(ranges, row, strict=True)) for row in islice(rows, most))
+
+
+def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
+    """Return a key for settings. Values of a list count by identity: they need be neither hashable nor comparable."""
+    return tuple(id(value) if ranges[name].values else value for name, value in settings.items())
 
 
 def _range(name: str, values: Any) -> Range:

@@ -15,7 +15,7 @@ def ranked(costs: Sequence[Sequence[float]]) -> list[int]:
     try does not beat a hundred good ones. With equal n, or without noise, this is the order of the means.
 
     Args:
-        costs: Those of each setting; less is better. One that is not finite counts as the worst of all.
+        costs: The costs of each setting; less is better. One that is not finite counts as the worst of all.
     """
     groups = {i: np.array(own) for i, own in enumerate(costs) if np.isfinite(own).any()}
     if not groups:
@@ -26,7 +26,11 @@ def ranked(costs: Sequence[Sequence[float]]) -> list[int]:
     with np.errstate(all="ignore"):  # squares of a diverged loss may overflow
         n = np.array([len(own) for own in filled])
         means = np.array([own.mean() for own in filled])
-        within = np.median([v for own in filled if len(own) > 1 for v in [own.var(ddof=1)] * (len(own) - 1)] or [0.0])
+        variances: list[float] = []
+        for own in filled:
+            if len(own) > 1:
+                variances += [own.var(ddof=1)] * (len(own) - 1)  # weighted by its degrees of freedom
+        within = np.median(variances or [0.0])
         between = means.var()
         centre = np.median(means)
         lost = np.nan_to_num(within / (within + n * between))

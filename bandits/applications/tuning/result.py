@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from scipy.special import ndtr, stdtrit
 
-from .proposers import Ranges, key_of
+from .ranges import Ranges, key_of
 from .ranking import ranked
 from .runner_up import RunnerUp
 
@@ -50,7 +50,7 @@ class SearchResult:
     Attributes:
         tries: Every evaluation, in order.
         best: The first of ``ranking``; None if no value is finite.
-        again: Values of the winner with new seeds. Their mean is fair; the value with which it won is too good.
+        again: Values of the winner with new seeds. Their mean is unbiased, unlike the value with which it won.
         goal: Whether the lowest or the highest value is best.
         ranking: Each setting with its mean value, the best first. A mean of few tries counts for less than one of many,
             and a failed try as the worst value of all. On items, those that were dropped last come first.
@@ -94,22 +94,22 @@ class SearchResult:
         if (n := len(self.again)) > 1:
             half = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
             words += (
-                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half:.2g}. That is the fair figure: who wins "
-                "has also been lucky."
+                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half:.2g}. Report this figure: the best of "
+                "many tries is biased by selection."
             )
         elif (n := len(self.ranking or self.tries)) > 1:
             words += (
                 f" If values have an error, such as that of a small test set, the best of {n} equal "
-                f"settings looks {luck(n):.1f} standard errors too good: measure it once on data that "
-                "chose nothing."
+                f"settings looks {luck(n):.1f} standard errors too good: measure it once on held-out data."
             )
         return words
 
     def _on_items(self, best: Try) -> str:
         label = ", ".join(f"{name}={value!r}" for name, value in best.settings.items())
+        better = "lower" if self.goal == "min" else "higher"
         lines = [
             f"Best after {len(self.tries):,} tries: {label}, with a mean of {best.value:.4g} on {best.n:,} of "
-            f"{self.n_items:,} items ({'lower' if self.goal == 'min' else 'higher'} is better).",
+            f"{self.n_items:,} items ({better} is better).",
             str(self.runner_up or "Every other setting failed on all its items."),
         ]
         if failed := [attempt for attempt in self.tries if not math.isfinite(attempt.value)]:

@@ -18,7 +18,7 @@ class RunnerUp:
     """The winner of a search on items against the runner-up, on the items that both have seen.
 
     Attributes:
-        settings: Those of the runner-up.
+        settings: The runner-up's settings.
         n: Number of these items.
         wins, losses: On how many the winner is better, and worse.
         lead: By how much the winner is better in the mean.
@@ -44,9 +44,10 @@ class RunnerUp:
         items = count(self.n, "shared item")
         if not self.wins + self.losses:
             return f"Runner-up: {label}. The two are equal on all {items}, so the choice was random."
+        verdict = "significant" if self.significant else "not significant"
         return (
             f"Runner-up: {label}. On {items}, the winner is better on {self.wins:,} and worse on "
-            f"{self.losses:,}.\nIts lead of {self.lead:.3g} is {'' if self.significant else 'not '}significant: 95 % "
+            f"{self.losses:,}.\nIts lead of {self.lead:.3g} is {verdict}: 95 % "
             f"interval [{self.low:.3g}, {self.high:.3g}], paired, and corrected for the selection."
         )
 

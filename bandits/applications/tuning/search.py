@@ -11,34 +11,37 @@ from __future__ import annotations
 import inspect
 import math
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from threading import Event
 from typing import Any, Literal
 
-from ...analysis.statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
+from ...analysis.statistics.direction import metric_goal
 from ...errors import BadParameter, in_one_line
+from ...registry import lookup
 from ...simulation.specs import Spec, agent
+from .bandit_planner import BanditPlanner
 from .folder import COLUMNS, SearchFolder, is_of_first_format
 from .items import ITEM, ItemPlanner, described, listed
-from .planner import Planner
-from .ranges import ranges_of
+from .loop import ask_and_tell, sign_of
+from .optimiser_planner import OptimiserPlanner, as_begun
+from .ranges import Ranges, ranges_of
 from .result import SearchResult, Try, summarised
 
 FIRST = 5  # tries that may all fail before the search gives up
 AGAIN = 2**31  # seeds from here on are for trying the winner again
+WIDTH = 0.3  # of an optimiser's first steps, as a share of each range, where it has no default of its own
 
 
 def goal_of(metric: str | None) -> Literal["min", "max"]:
-    """Whether less or more of a well-known metric is better."""
-    if metric in SMALLER_IS_BETTER | {"loss", "error", "rmse", "mse", "mae"}:
-        return "min"
-    if metric in LARGER_IS_BETTER | {"auc", "f1", "score"}:
-        return "max"
-    raise BadParameter("cannot tell whether to minimise or maximise: add --goal min or --goal max")
+    """Return whether a well-known metric is minimised or maximised."""
+    if (goal := metric_goal(metric)) is None:
+        raise BadParameter("cannot tell whether to minimise or maximise: add --goal min or --goal max")
+    return goal
 
 
 def search(
@@ -66,7 +69,8 @@ def search(
         goal: "min" to minimise, "max" to maximise.
         by: The optimiser: an agent that chooses points, such as "tpe", "cma" or "random_search". For a noisy
             function of a few settings, a bandit such as "ucb1" or "sequential_halving", which repeats the good ones.
-            Default: "tpe", and "correlated_halving" with ``items``.
+            Default: "tpe", and "correlated_halving" with ``items``. Early stopping by "asha" needs a training curve,
+            which a function does not give: see `bandits.applications.tuning.trials.tune`.
         items: A test set, as a list or the rows of a data frame, to find the best of a few settings, such as prompts or
             models. The function also takes ``item``, and returns its score. All settings meet the same items, none
             twice, and with the same ``seed`` if it takes one. Poor settings are dropped early.
@@ -99,79 +103,152 @@ def search(
         raise BadParameter(
             f"a hyperparameter cannot be called '{taken[0]}', which is a column of the results: rename it"
         )
-    seeded = "seed" not in settings and _takes(function, "seed")
-    sign = 1.0 if goal == "min" else -1.0
-    by = by or ("tpe" if items is None else "correlated_halving")
-    spec = agent(by) if isinstance(by, str) else by
+    spec = _agent(by or ("tpe" if items is None else "correlated_halving"))
     ranges = ranges_of(settings)
-    done: list[Try] = []
+    seeded = "seed" not in settings and _takes(function, "seed")
+    folder = SearchFolder(out)
     columns = {name: str(values) for name, values in ranges.items()}
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed}
-    planner: Planner | ItemPlanner
-    if items is None:
-        planner = Planner(spec, ranges, seed, tries, at_once, seeded=seeded, first_format=is_of_first_format(out))
-        test_set = []
-        first = FIRST
-        declared["at_once"] = at_once
-    else:
-        if not _takes(function, ITEM, by_keywords=True):
-            raise BadParameter(
-                "items are given, but the objective takes none: add the argument item, or {item} to a command"
-            )
-        test_set = listed(items)
-        planner = ItemPlanner(spec, ranges, seed, tries, len(test_set))
-        first = FIRST + planner.n_settings  # one item may fail with all settings
-        columns[ITEM] = "" if out is None else described(test_set)
-    folder = SearchFolder(out, declared, function, any_order=bool(test_set))
+    test_set = []
+    patience = FIRST
 
-    def play(point: Mapping[str, Any], number: int) -> Try:
-        given = dict(point)
+    planner: OptimiserPlanner | BanditPlanner | ItemPlanner
+    if items is not None:
+        test_set = _test_set(items, function)
+        planner = ItemPlanner(spec, ranges, seed, tries, at_once, len(test_set))
+        patience += planner.n_settings  # one item may fail with all settings
+    elif not lookup("agent", spec.name).abilities.chooses_points:
+        planner = BanditPlanner(spec, ranges, seed, tries, at_once)
+    else:
+        stored_by_0_2 = folder.holds if is_of_first_format(out) else None
+        if stored_by_0_2 is None:
+            spec = _with_wide_steps(spec, ranges)
+        spec = as_begun(spec, folder.begun_with)
+        planner = OptimiserPlanner(spec, ranges, seed, tries, at_once, noisy=seeded, stored_by_0_2=stored_by_0_2)
+
+    if not test_set:
+        declared["at_once"] = at_once
+    elif out is not None:
+        columns[ITEM] = described(test_set)
+    folder.open(declared, function, any_order=bool(test_set))
+
+    sign = sign_of(goal)
+    with _threads(at_once, function) as pool:
+        evaluator = _Evaluator(function, sign, seed, seeded, test_set, patience, folder, pool, tell)
+        ask_and_tell(planner, evaluator.costs)
+        if isinstance(planner, ItemPlanner):
+            return planner.result(evaluator.tries, goal)
+        ranking = summarised(evaluator.tries, ranges, sign)
+        best = ranking[0] if ranking else None
+        again = evaluator.with_new_seeds(best.settings, repeats) if best and seeded else []
+    worked = [value for value in again if math.isfinite(value)]
+    return SearchResult(evaluator.tries, best, worked, goal, ranking, len(again) - len(worked), planner.exhausted)
+
+
+@dataclass
+class _Evaluator:
+    """Evaluates settings with the objective, unless the folder has their values.
+
+    Attributes:
+        function: The objective.
+        sign: Turns its values into costs.
+        seed: Seed of the search.
+        seeded: Whether the objective takes a seed.
+        test_set: The items; empty in a search without.
+        patience: If so many tries fail before any works, the search ends.
+        folder: Has the stored tries, and gets the new ones.
+        pool: Threads for the evaluations.
+        callback: Gets each new try and its number, from 1.
+        tries: All tries so far.
+    """
+
+    function: Callable[..., float]
+    sign: float
+    seed: int
+    seeded: bool
+    test_set: Sequence[Any]
+    patience: int
+    folder: SearchFolder
+    pool: ThreadPoolExecutor
+    callback: Callable[[int, Try], None]
+    tries: list[Try] = field(default_factory=list)
+
+    def costs(self, batch: Sequence[dict[str, Any]]) -> list[float]:
+        """Return the costs of a batch of settings; none if the search gives up."""
+        begun = len(self.tries)
+        rows = [self.folder.take(number, settings) for number, settings in enumerate(batch, begun)]
+        new = [settings for settings, row in zip(batch, rows, strict=True) if row is None]
+        evaluated = self.pool.map(self._evaluate, new, count(self.seed + begun + len(batch) - len(new)))
+        for settings, row in zip(batch, rows, strict=True):
+            if row is not None:
+                self.tries.append(self._checked(Try(dict(settings), row.value, row.seconds, row.error)))
+                continue
+            attempt = next(evaluated)
+            self.tries.append(attempt)
+            self.folder.write(*attempt.settings.values(), attempt.value, attempt.seconds, attempt.error)
+            self.callback(len(self.tries), attempt)
+        if len(self.tries) >= self.patience and all(attempt.error for attempt in self.tries):
+            return []
+        return [self.sign * attempt.value for attempt in self.tries[begun:]]
+
+    def with_new_seeds(self, settings: dict[str, Any], n: int) -> list[float]:
+        """Return the values of settings with n seeds that the search has not used."""
+        return [attempt.value for attempt in self.pool.map(self._evaluate, [settings] * n, count(AGAIN + self.seed))]
+
+    def _evaluate(self, settings: Mapping[str, Any], seed: int) -> Try:
+        arguments = dict(settings)
+        if self.test_set:
+            arguments[ITEM] = self.test_set[settings[ITEM]]
+            seed = self.seed + settings[ITEM]  # common random numbers: all settings meet an item with the same seed
+        if self.seeded:
+            arguments["seed"] = seed
         begun = time.monotonic()
-        if test_set:
-            given[ITEM] = test_set[point[ITEM]]
-            number = seed + point[ITEM]
         try:
-            value, error = float(function(**given, **({"seed": number} if seeded else {}))), ""
+            value, error = float(self.function(**arguments)), ""
         except Exception as raised:
             value, error = math.nan, in_one_line(raised)
-        return checked(point, value, round(time.monotonic() - begun, 3), error)
+        return self._checked(Try(dict(settings), value, round(time.monotonic() - begun, 3), error))
 
-    def checked(point: Mapping[str, Any], value: float, seconds: float, error: str) -> Try:
-        """NaN is a failure, and so is an infinity that would beat everything."""
-        if sign * value > -math.inf:
-            return Try(dict(point), value, seconds, error)
-        return Try(dict(point), math.nan, seconds, error or str(value))
+    def _checked(self, attempt: Try) -> Try:
+        """Mark NaN as a failure, and also an infinity that would beat everything."""
+        if self.sign * attempt.value > -math.inf:
+            return attempt
+        return replace(attempt, value=math.nan, error=attempt.error or str(attempt.value))
 
-    with _threads(at_once, function) as pool:
-        while len(done) < tries and not (len(done) >= first and all(attempt.error for attempt in done)):
-            begun = len(done)
-            batch = [
-                (point, folder.take(point)) for point in planner.batch(min(at_once, tries - begun), folder.has_next)
-            ]
-            new = [point for point, stored in batch if not stored]
-            played = pool.map(play, new, count(seed + begun + len(batch) - len(new)))
-            for point, stored in batch:
-                done.append(attempt := checked(point, *stored) if stored else next(played))
-                if not stored:
-                    folder.write(*attempt.settings.values(), attempt.value, attempt.seconds, attempt.error)
-                    tell(len(done), attempt)
-            if len(done) == begun:
-                break
-            planner.learn([sign * attempt.value for attempt in done[begun:]])
-        if isinstance(planner, ItemPlanner):
-            return planner.result(done, goal)
-        ranking = summarised(done, ranges, sign)
-        winner = [ranking[0].settings] * repeats if ranking and seeded else []
-        again = [attempt.value for attempt in pool.map(play, winner, count(AGAIN + seed))]
-    worked = [value for value in again if math.isfinite(value)]
-    best = ranking[0] if ranking else None
-    return SearchResult(done, best, worked, goal, ranking, len(again) - len(worked), planner.exhausted)
+
+def _agent(by: Spec | str) -> Spec:
+    spec = agent(by) if isinstance(by, str) else by
+    if spec.name == "asha":
+        raise BadParameter(
+            "asha stops training early, so it needs a value at each step, but a function or command gives only one. "
+            "Use tpe, or write a trial that calls batch.log(step, metric, value) and run 'bandits tune FILE.py --by "
+            "asha' (in Python, bandits.applications.tuning.trials.tune)"
+        )
+    return spec
+
+
+def _with_wide_steps(spec: Spec, ranges: Ranges) -> Spec:
+    """Widen a local optimiser's first steps if a range is discrete: small steps would not leave the first value."""
+    is_discrete = any(values.size < math.inf for values in ranges.values())
+    if is_discrete and spec.built_in and spec.takes("width"):
+        return spec.with_parameters(width=spec.parameters.get("width", WIDTH))
+    return spec
+
+
+def _test_set(items: Iterable[Any], function: Callable[..., float]) -> list[Any]:
+    if not _takes(function, ITEM, by_keywords=True):
+        raise BadParameter(
+            "items are given, but the objective takes none: add the argument item, or {item} to a command"
+        )
+    return listed(items)
 
 
 @contextmanager
 def _threads(n: int, function: Callable[..., float]) -> Iterator[ThreadPoolExecutor]:
     """Threads for the evaluations. If the search is interrupted, an objective with an event ``stop`` is told so."""
-    stop = own if isinstance(own := getattr(function, "stop", None), Event) else Event()
+    stop = getattr(function, "stop", None)
+    if not isinstance(stop, Event):
+        stop = Event()
     stop.clear()
     pool = ThreadPoolExecutor(n)
     try:
@@ -184,7 +261,7 @@ def _threads(n: int, function: Callable[..., float]) -> Iterator[ThreadPoolExecu
 
 
 def _takes(function: Callable[..., float], name: str, *, by_keywords: bool = False) -> bool:
-    """Whether it has an argument of this name; with ``by_keywords``, ``**settings`` will do."""
+    """Whether a function has an argument of this name; with ``by_keywords``, ``**settings`` will do."""
     if isinstance(wanted := getattr(function, "settings", None), set):
         return name in wanted
     parameters = inspect.signature(function).parameters

@@ -56,14 +56,16 @@ class _Curve:
         """The mean at a rung, or for None at the end; None if the trial was stopped before, and has not diverged."""
         wanted = math.inf if step is None else step
         reached = max(self.rung or 0, min(map(max, self.replications)))
-        return None if self.stopped and reached < wanted and math.isfinite(self.mean()) else self.mean(wanted)
+        if self.stopped and reached < wanted and math.isfinite(self.mean()):
+            return None
+        return self.mean(wanted)
 
 
 class SearchRecord:
-    """What a run folder holds of a search.
+    """The state of a search in its run folder.
 
     Args:
-        asked: What defines the search, apart from its budget.
+        asked: The arguments that define the search, apart from its budget.
         budget: Replications in all.
         out: A new folder, or one with the same search.
         progress: Gets remarks.
@@ -85,8 +87,9 @@ class SearchRecord:
         self._out = out
         self._progress = progress
         self.facts: dict[str, Any] = {}
-        with suppress(RunFolderError):
-            self.facts = {} if out is None else RunFolder.open(out).facts()
+        if out is not None:
+            with suppress(RunFolderError):
+                self.facts = RunFolder.open(out).facts()
         self.tuned: dict[str, Any] = self.facts.get("tuned", {}) if self.facts else dict(asked)
         for name, option in _OPTIONS.items():
             if not alike(self.tuned.get(name), asked[name]):
@@ -181,14 +184,17 @@ class SearchRecord:
         self.folder.write_facts(self.facts)
 
     def _curve(self, key: str) -> _Curve | None:
-        """What the log has of a trial.
+        """Return a trial's curve from the log; None if it has not run.
 
         Raises:
             NotLogged: The trial has ended without logging the metric.
         """
         if key not in self._curves:
             parts = self.folder.unopened_parts(key)
-            self._curves[key] = self._read(self.folder.read_part(parts[0]), self.cells[key].label) if parts else None
+            if parts:
+                self._curves[key] = self._read(self.folder.read_part(parts[0]), self.cells[key].label)
+            else:
+                self._curves[key] = None
         return self._curves[key]
 
     def _read(self, table: pa.Table, label: str) -> _Curve:

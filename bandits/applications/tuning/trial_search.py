@@ -17,6 +17,7 @@ from ...neural.early_stopping import Until
 from ...neural.experiment import NeuralExperiment
 from ...neural.trial_job import TrialJob
 from ...registry import lookup
+from ...runs.provenance import versions
 from ...runs.run import Run, follow
 from ...scheduler.jobs import Job
 from ...scheduler.progress import Progress, SilentProgress
@@ -25,6 +26,8 @@ from ...scheduler.tasks import Result
 from ...simulation.specs import Spec, agent
 from ...simulation.values import read_call
 from .asha import Asha, AshaOptions, Leg
+from .loop import ask_and_tell
+from .optimiser_planner import as_begun
 from .search_record import SearchRecord
 from .trial_space import Candidate, TrialSpace, as_stored
 
@@ -57,9 +60,14 @@ def search_trials(
     batch: int | None,
 ) -> Run:
     """Run a search, or go on with the one in ``out``. The arguments are those of `tune`."""
-    options = AshaOptions.of(player.given) if player.name == "asha" else None
-    sampler = player if options is None else _sampler(options.sampler)
-    experiment = experiment.replace(replications=1 if options is None else options.replications)
+    if player.name == "asha":
+        options = AshaOptions.of(player.given)
+        sampler = _sampler(options.sampler)
+        experiment = experiment.replace(replications=options.replications)
+    else:
+        options = None
+        sampler = player
+        experiment = experiment.replace(replications=1)
     if (n_trials := budget // experiment.replications) < 2:
         raise BadParameter(f"a budget of {budget} is too small: two trials need {2 * experiment.replications}")
     asked = {
@@ -75,9 +83,12 @@ def search_trials(
         progress.say(f"this search runs at most {width} trials at once, as it did at its start")
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
-    trials = TrialSpace(experiment, space, sampler, width, progress.say)
-    search = _Search(trials, n_trials, objective, options, record, settings, progress, batch)
-    with record.opened(experiment.replace(trials=[search.first], against=(), about=()), settings):
+    sampler = as_begun(sampler, record.facts.get("versions") or versions())
+    trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say)
+    trials.exists(0)  # the run is declared with its first trial
+    first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
+    search = _Search(trials, objective, options, record, settings, progress, batch)
+    with record.opened(first, settings):
         run = follow(search, record.folder, record.facts, settings, _LinesOnly(progress))
     if not run.interrupted:
         from ...neural.checkpoints import remove_checkpoints
@@ -110,24 +121,21 @@ class _LinesOnly(SilentProgress):
 
 
 class _Search:
-    """A `JobSource` that runs the legs of `Asha` as jobs.
+    """A `JobSource` that evaluates the legs of `Asha` as jobs.
+
+    The scheduler calls it with each result. The ask-and-tell loop then goes on until it needs a cost that is not known.
 
     Args:
         space: Proposes the trials.
-        n_trials: How many of them are tried.
-        objective: What decides.
-        options: Those of ASHA; None lets every trial run to its end.
-        record: What is known of the search.
+        objective: The metric and its direction.
+        options: Parameters of ASHA; None lets every trial run to its end.
+        record: The run folder, with the known values.
         settings, progress, batch: As for `tune`.
-
-    Attributes:
-        first: The first trial.
     """
 
     def __init__(
         self,
         space: TrialSpace,
-        n_trials: int,
         objective: Objective,
         options: AshaOptions | None,
         record: SearchRecord,
@@ -136,21 +144,16 @@ class _Search:
         batch: int | None,
     ) -> None:
         self._space = space
-        self._n_trials = n_trials
         self._objective = objective
         self._options = options
         self._record = record
         self._settings = settings
         self._say = progress.say
         self._batch = batch
-        self._trials: list[Candidate] = []
-        self._started = 0
         self._running: dict[str, Job] = {}
         self._failed = set[str]()  # in this call: the next one tries them again
         self._new: list[Job] = []
         self._asha: Asha | None = None
-        self._exists(0)
-        self.first = self._trials[0].cell.trial
 
     def __call__(self, result: Result | None) -> Sequence[Job]:
         """Take a result, and return the jobs that can start now."""
@@ -172,71 +175,60 @@ class _Search:
             self._failed |= {job.key, *(self._running.pop(key).key for key in waiting)}
         elif isinstance(job, TrialJob):
             step, value, stopped = self._record.count(job.key)
-            n = next(n for n, trial in enumerate(self._trials, 1) if trial.cell.key == job.key)
+            n = next(n for n, trial in enumerate(self._space.candidates, 1) if trial.cell.key == job.key)
             where = f"at step {step:,}" if stopped else "at its end"
-            self._say(f"{n:>4}/{self._n_trials}  {job.label}: {self._objective.metric} {value:.4g} {where}")
+            self._say(f"{n:>4}/{self._space.n_trials}  {job.label}: {self._objective.metric} {value:.4g} {where}")
 
     def _advance(self) -> None:
-        """Start legs and take results, as far as these are known."""
         if self._asha is None:
-            if (rungs := self._rungs()) is None:
+            tuned = self._record.tuned
+            if "rungs" not in tuned and not self._choose_rungs():
                 return
             eta = 1 if self._options is None else self._options.eta
-            self._asha = Asha(rungs, eta, self._record.tuned["width"], self._next_trial)
-        while True:
-            while (leg := self._asha.ask()) is not None:
-                self._cost(*self._target(leg))
-            if (leg := self._asha.awaited) is None or (cost := self._cost(*self._target(leg))) is None:
-                return
-            self._asha.tell(cost)
-            if leg.rung == 0:
-                self._space.learn(self._trials[leg.trial].proposal, cost)
+            self._asha = Asha([*tuned["rungs"], tuned["last_step"]], eta, tuned["width"], self._space)
+        ask_and_tell(self._asha, self._evaluate)
 
-    def _target(self, leg: Leg) -> tuple[Candidate, int | None]:
-        """The trial of a leg, and the step at which it is stopped."""
-        return self._trials[leg.trial], [*self._record.tuned["rungs"], None][leg.rung]
+    def _evaluate(self, legs: Sequence[Leg]) -> list[float]:
+        """Run the legs whose costs are not known. Return that of the first, if it is known.
 
-    def _rungs(self) -> list[int] | None:
-        """Steps of the rungs, with the end; None while a trial runs that will tell them."""
+        Only one result is taken at a time, so that the search does not depend on which jobs have ended.
+        """
+        stops = [*self._record.tuned["rungs"], None]
+        first, *_ = [self._cost(self._space.candidates[leg.trial], stops[leg.rung]) for leg in legs]
+        return [] if first is None else [first]
+
+    def _choose_rungs(self) -> bool:
+        """Record the steps of the rungs. Return False while a trial runs that will tell them."""
         tuned = self._record.tuned
         options = self._options
-        if "rungs" not in tuned:
-            logged = [1] if options is None else range(options.steps + 1) if options.steps else self._logged_steps()
-            if logged is None:
-                return None
-            *tuned["rungs"], tuned["last_step"] = [1] if options is None else options.rungs(logged)
-            if options is not None and tuned["rungs"]:
-                self._say(f"asha compares trials at step {', '.join(map(str, tuned['rungs']))} of {logged[-1]}")
-            elif options is not None:
-                self._say(
-                    f"warning: no trial is stopped, for asha has no rung in the first half of {logged[-1]} steps: log "
-                    f"{self._objective.metric} during training, or lower grace"
-                )
-        return [*tuned["rungs"], tuned["last_step"]]
+        if options is None:  # no early stopping: the end is the only rung
+            tuned.update(rungs=[], last_step=1)
+            return True
+        logged = range(options.steps + 1) if options.steps else self._logged_steps()
+        if logged is None:
+            return False
+        *rungs, last_step = options.rungs(logged)
+        tuned.update(rungs=rungs, last_step=last_step)
+        if rungs:
+            self._say(f"asha compares trials at step {', '.join(map(str, rungs))} of {last_step}")
+        else:
+            self._say(
+                f"warning: no trial is stopped, for asha has no rung in the first half of {last_step} steps: log "
+                f"{self._objective.metric} during training, or lower grace"
+            )
+        return True
 
     def _logged_steps(self) -> list[int] | None:
-        """The steps of the first trial that reaches its end; None while it runs, or if none does."""
+        """Return the steps of the first trial that reaches its end; None while it runs, or if none does."""
         n = 0
-        while self._exists(n) and (cost := self._cost(self._trials[n], None)) is not None:
+        while self._space.exists(n):
+            trial = self._space.candidates[n]
+            if (cost := self._cost(trial, None)) is None:
+                return None
             if math.isfinite(cost):
-                return self._record.steps(self._trials[n].cell.key)
+                return self._record.steps(trial.cell.key)
             n += 1
         return None
-
-    def _next_trial(self) -> int | None:
-        if not self._exists(self._started):
-            return None
-        self._started += 1
-        return self._started - 1
-
-    def _exists(self, n: int) -> bool:
-        """Whether there is a trial with this number, which is at most the next; it is proposed if need be."""
-        if n == len(self._trials) < self._n_trials:
-            if (trial := self._space.propose()) is None:
-                self._n_trials = n
-            else:
-                self._trials.append(trial)
-        return n < len(self._trials)
 
     def _cost(self, trial: Candidate, step: int | None) -> float | None:
         """The cost of a trial at a step, or at its end. If it is not known: None, and the trial is run."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,10 +13,9 @@ from ...neural.trial_cells import TrainingCell, TrialCell
 from ...simulation.specs import Spec, written
 from ...simulation.sweeps import rows_of, versions
 from ...text.wording import one_line
-from .proposers import LOST, PointProposer, Proposal, key_of, size_of
+from .optimiser_planner import OptimiserPlanner, Proposal
 from .ranges import Range, ranges_of
 
-PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
 HOPELESS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
 _TRIAL = "trial"  # the choice among an experiment's trials; the name of any other range has a dot
 
@@ -40,7 +39,7 @@ class Candidate:
     Attributes:
         cell: The trial.
         trainings: The models that it needs.
-        proposal: Where it came from.
+        proposal: The optimiser's proposal that gave it.
     """
 
     cell: TrialCell
@@ -55,8 +54,13 @@ class TrialSpace:
         experiment: Its trials are one more choice, as far as they differ in other parameters than those of the space.
         space: For each ``name.parameter`` an interval, as a tuple, or a list of values.
         sampler: An optimiser.
+        n_trials: The largest number of trials.
         width: Number of proposals that may be open at once.
         say: Gets a line for the first settings that the trial refuses.
+
+    Attributes:
+        candidates: The trials that were proposed, in order.
+        n_trials: As given, or less once the space is exhausted.
 
     Raises:
         UsageError: A range does not suit its parameter, or there is nothing to choose.
@@ -67,6 +71,7 @@ class TrialSpace:
         experiment: NeuralExperiment,
         space: Mapping[str, Any],
         sampler: Spec,
+        n_trials: int,
         width: int,
         say: Callable[[str], None],
     ) -> None:
@@ -81,10 +86,10 @@ class TrialSpace:
             raise BadParameter(
                 "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=LOW..HIGH"
             )
-        self._proposer = PointProposer(sampler, self._ranges, experiment.seed, width)
-        self._tried: dict[Hashable, float | None] = {}  # costs by settings; None until one is known
+        self._optimiser = OptimiserPlanner(sampler, self._ranges, experiment.seed, n_trials, width)
+        self.n_trials = n_trials
+        self.candidates: list[Candidate] = []
         self._keys: set[str] = set()
-        self._worst = -math.inf
         self._refusal: UsageError | None = None
 
     def _range(self, target: str, values: Any) -> Range:
@@ -98,38 +103,33 @@ class TrialSpace:
         is_real = found.whole and any(isinstance(value, float) for value in given)
         return Range(found.low, found.high) if is_real else found
 
-    def propose(self) -> Candidate | None:
-        """A trial that was not proposed before; None if there is none.
+    def exists(self, trial: int) -> bool:
+        """Whether there is a trial with this number, which is at most the next; it is proposed if need be.
 
         Raises:
             UsageError: The trial refuses all settings.
         """
+        if trial == len(self.candidates) < self.n_trials:
+            if (candidate := self._propose()) is None:
+                self.n_trials = trial
+            else:
+                self.candidates.append(candidate)
+        return trial < len(self.candidates)
+
+    def learn(self, trial: int, cost: float) -> None:
+        """Tell the optimiser the cost of a trial."""
+        self._optimiser.tell_one(self.candidates[trial].proposal, cost)
+
+    def _propose(self) -> Candidate | None:
+        """Return a trial that was not proposed before; None if there is none."""
         for _ in range(HOPELESS):
-            if (proposal := self._untried()) is None:
+            if self._optimiser.exhausted or (proposal := self._optimiser.propose()) is None:
                 break
-            self._tried[key_of(self._ranges, proposal.settings)] = None
             if (candidate := self._candidate(proposal)) is not None:
                 return candidate
-        if not self._keys and self._refusal is not None:
+        if not self.candidates and self._refusal is not None:
             raise self._refusal
         return None
-
-    def learn(self, proposal: Proposal, cost: float) -> None:
-        """Tell the optimiser a cost; less is better. One that is not finite counts as the worst so far."""
-        self._tried[key_of(self._ranges, proposal.settings)] = cost
-        self._worst = max(self._worst, cost if math.isfinite(cost) else -math.inf)
-        proposal.learn(next(value for value in (cost, self._worst, LOST) if math.isfinite(value)))
-
-    def _untried(self) -> Proposal | None:
-        if len(self._tried) >= size_of(self._ranges):
-            return None
-        for _ in range(PATIENCE):
-            proposal = self._proposer.ask()
-            if (key := key_of(self._ranges, proposal.settings)) not in self._tried:
-                return proposal
-            if (cost := self._tried[key]) is not None:
-                self.learn(proposal, cost)
-        return self._proposer.restart(self._tried, len(self._tried))
 
     def _candidate(self, proposal: Proposal) -> Candidate | None:
         """The trial with these settings; None if it refuses them, or other settings gave it already."""
@@ -143,7 +143,7 @@ class TrialSpace:
             if self._refusal is None:
                 self._say(f"settings that the trial refuses are skipped, such as these: {one_line(str(error))}")
             self._refusal = self._refusal or error
-            self.learn(proposal, math.inf)
+            self._optimiser.tell_one(proposal, math.inf)
             return None
         (cell,) = (cell for cell in cells if isinstance(cell, TrialCell))
         if cell.key in self._keys:

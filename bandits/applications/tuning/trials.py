@@ -8,32 +8,28 @@ An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-import numpy as np
-
 from ...analysis.results.log import load
-from ...analysis.statistics.comparison import LARGER_IS_BETTER
+from ...analysis.statistics.direction import metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
 from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trial_cells import TrialCell, properties_of
-from ...numerics.arrays import FloatArray
-from ...protocol import Problem
 from ...runs.continuity import check_sample
 from ...runs.run import Run, extend, resume, start
 from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
 from ...simulation.specs import Spec, agent, alike, written
-from ..serving.policy import Policy
+from .loop import ask_and_tell, sign_of
+from .replication_planner import Replication, ReplicationPlanner
 from .trial_search import Objective, proposes_trials, search_trials
-
-LOOKS = 10  # how often an agent without phases sees new results
 
 
 @dataclass(frozen=True)
@@ -76,8 +72,8 @@ def tune(
 
     Args:
         experiment: Its trials are the arms. Its number of replications is ignored.
-        metric: What to look for; the last value of each replication counts. The class of the trials says whether more
-            or less of it is better.
+        metric: The objective; the last value of each replication counts. The class of the trials says whether more or
+            less of it is better, unless its name is well known, such as "loss" or "accuracy".
         budget: Replications in all.
         player: The agent that spends them; by default sequential halving, or with a space TPE.
         out: As for `start`. A search for the same trials that is there goes on, also with a larger budget.
@@ -92,8 +88,8 @@ def tune(
     """
     player = player or agent("tpe" if space else "sequential_halving")
     settings = settings or Settings()
+    objective = _objective(metric, experiment.trials)
     if proposes_trials(player):
-        objective = Objective(metric, -_sign(metric, experiment.trials))
         run = search_trials(experiment, space or {}, objective, budget, player, out, settings, progress(), batch)
         key = RunFolder.open(run.place).facts()["tuned"].get("best")
         best = next((cell for cell in run.cells if isinstance(cell, TrialCell) and cell.key == key), None)
@@ -102,15 +98,16 @@ def tune(
     elif space:
         raise BadParameter(f"{player.label} chooses among given trials, and takes no ranges: use asha or tpe")
     else:
-        run, best = _allocate(experiment, metric, budget, player, out, settings, progress, batch)
+        run, best = _allocate(experiment, objective, budget, player, out, settings, progress, batch)
     if best is not None:
         _copy_files(run.place, best)
+        _warn_of_divergence(run.place, best)
     return Tuned(run, best, _spent(run.place))
 
 
 def _allocate(
     experiment: NeuralExperiment,
-    metric: str,
+    objective: Objective,
     budget: int,
     player: Spec,
     out: str | Path | None,
@@ -120,49 +117,53 @@ def _allocate(
 ) -> tuple[Run, TrialCell | None]:
     """Let a bandit agent spend the replications. Return the run and the best trial."""
     trials = experiment.cells()
-    n = len(trials)
-    goal = _Goal(metric, trials)
-    if n < 2:
+    if len(trials) < 2:
         raise BadParameter(
             "there is only one trial to choose from: vary a hyperparameter with --sweep NAME.PARAM=[V,V]"
         )
-    policy = Policy(player, Problem(n_arms=n, noise_sd=np.ones(n)), horizon=budget, seed=experiment.seed)
-    first, *phases = policy.phases or [2 * n]
-    if budget < first:
-        raise BadParameter(f"a budget of {budget} replications is too small: {player.label} needs at least {first}")
-    choices = [policy.act(arm=i % n) for i in range(first)]
-    sizes = iter(phases)
-    best = None
-    asked, known = [first // n] * n, [0] * n  # replications that the agent wants, and those that it has learnt from
-    with IdleWorkers() as workers:
-        settings = replace(settings, crew=workers)
-        run = _begin(experiment.replace(replications=first // n), out, settings, progress(), batch)
-        search = {"metric": metric, "budget": budget, "player": player.as_json()}
-        if not run.interrupted:
-            _check_code(run.place, experiment, search, settings, progress())
-        _record(run.place, search)
-        while not run.interrupted and len(failed := _failed(run, trials)) < n:
-            scores = goal.scores(run.place, asked)
-            new = [iter(score[k:]) for score, k in zip(scores, known, strict=True)]
-            for t, arm in choices:
-                policy.update(t, next(new[arm]))
-            known = list(asked)
-            left = budget - sum(asked)
-            answer = policy.answer()
-            if not left or answer is not None:
-                means = np.array([score.mean() for score in scores])
-                if answer is None or not goal.finite[answer]:  # it may have diverged after the agent learnt from it
-                    answer = int(means.argmax())
-                best = trials[answer]
-                _record(run.place, search | {"best": best.key})
-                break
-            choices = [policy.act() for _ in range(min(left, next(sizes, -(-budget // LOOKS))))]
-            for _, arm in choices:
-                asked[arm] += 1
-            more = {trial.key: asked[i] for i, trial in enumerate(trials) if asked[i] > known[i]}
-            longer = {key: total for key, total in more.items() if key not in failed}
+    planner = ReplicationPlanner(player, len(trials), experiment.seed, budget)
+    search = {"metric": objective.metric, "budget": budget, "player": player.as_json()}
+    run: Run | None = None
+
+    def evaluate(replications: Sequence[Replication]) -> list[float]:
+        """Start the run with the first batch, and extend it by each later one, except for trials that failed."""
+        nonlocal run
+        is_first = run is None
+        totals = {trials[trial].key: number + 1 for trial, number in replications}
+        if run is None:
+            run = _begin(experiment.replace(replications=min(totals.values())), out, settings, progress(), batch)
+            if not run.interrupted:
+                _check_code(run.place, experiment, search, settings, progress())
+            _record(run.place, search)
+        else:
+            failed = _failed(run, trials)
+            longer = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
             run = extend(run, longer, settings, progress(), batch)
+        if run.interrupted or len(_failed(run, trials)) == len(trials):
+            return []
+        costs = _costs(run.place, objective, replications)
+        if is_first and not any(map(math.isfinite, costs)):
+            raise NotLogged(
+                f"{objective.metric} is NaN or infinite in all replications of {run.place}: no trial is the best"
+            )
+        return costs
+
+    with IdleWorkers() as workers:  # which stay from one batch to the next
+        settings = replace(settings, crew=workers)
+        ask_and_tell(planner, evaluate)
+    assert run is not None
+    if planner.best is None:
+        return run, None
+    best = trials[planner.best]
+    _record(run.place, search | {"best": best.key})
     return run, best
+
+
+def _costs(path: str, objective: Objective, replications: Sequence[Replication]) -> list[float]:
+    """Read the costs of replications from the log: their last values, or NaN where they have failed."""
+    log = load(path)
+    last = [log.last(facts, objective.metric) if log.rows(facts).num_rows else {} for facts in log.trials]
+    return [objective.sign * last[trial].get(number, math.nan) for trial, number in replications]
 
 
 def _copy_files(path: str, best: TrialCell) -> None:
@@ -180,6 +181,19 @@ def _copy_files(path: str, best: TrialCell) -> None:
         folder.write_facts(facts | {"best_files": list(files)})
     for name, content in files.items():
         folder.write(f"best/{name}", content)
+
+
+def _warn_of_divergence(path: str, best: TrialCell) -> None:
+    """Warn if the winner's loss is not finite: a model that has diverged still has an accuracy."""
+    log = load(path)
+    facts = next(facts for facts in log.trials if facts.cell == best.key)
+    for metric in log.metrics(facts):
+        if "loss" in metric and not all(map(math.isfinite, log.last(facts, metric).values())):
+            warnings.warn(
+                f"the winner's {metric} is NaN or infinite: if it has diverged, search by {metric}",
+                stacklevel=3,
+            )
+            return
 
 
 def _begin(experiment: NeuralExperiment, out: str | Path | None, *how: Any) -> Run:
@@ -227,62 +241,14 @@ def _spent(path: str) -> list[int]:
     return [len(set(log.rows(facts)["replication"].to_pylist())) for facts in log.trials]
 
 
-def _sign(metric: str, trials: Sequence[Spec]) -> float:
-    """1 if the trials declare that more of a metric is better, -1 if less is."""
+def _objective(metric: str, trials: Sequence[Spec]) -> Objective:
+    """Return a metric with its direction, which the classes of the trials may declare."""
     properties = [properties_of(trial) for trial in trials]
-    more = LARGER_IS_BETTER.union(*(declared["larger_is_better"] for declared in properties))
-    less = {name for declared in properties for name in declared["smaller_is_better"]}
-    if metric not in more | less:
+    larger = {name for declared in properties for name in declared["larger_is_better"]}
+    smaller = {name for declared in properties for name in declared["smaller_is_better"]}
+    if (goal := metric_goal(metric, larger, smaller)) is None:
         raise BadParameter(
-            f"cannot tell whether to minimise or maximise {metric}: list it in larger_is_better or "
-            f"smaller_is_better of the trial's class.{did_you_mean(metric, more | less)}"
+            f"cannot tell whether to minimise or maximise {metric}: list it in either larger_is_better or "
+            f"smaller_is_better of the trials' classes.{did_you_mean(metric, (larger | smaller) - {metric})}"
         )
-    return 1.0 if metric in more else -1.0
-
-
-class _Goal:
-    """A metric as the agent sees it: more is better, in units of its noise.
-
-    Args:
-        metric: The metric.
-        trials: Their classes say whether more or less of it is better.
-
-    Attributes:
-        finite: For each trial, whether every replication had a finite value in the last call of `scores`.
-    """
-
-    def __init__(self, metric: str, trials: Sequence[TrialCell]) -> None:
-        self._metric = metric
-        self._sign = _sign(metric, [cell.trial for cell in trials])
-        self._noise = 0.0
-        self.finite = [True] * len(trials)
-
-    def scores(self, path: str, asked: Sequence[int]) -> list[FloatArray]:
-        """The last value of every replication that was asked for, by trial.
-
-        A trial that lacks a finite value gets none above the worst of all, so that every other trial is better.
-        """
-        log = load(path)
-        by_trial = [np.full(n, np.nan) for n in asked]
-        for facts, values in zip(log.trials, by_trial, strict=True):
-            last = log.last(facts, self._metric) if log.rows(facts).num_rows else {}  # nothing, if all of it failed
-            values[:] = [self._sign * last.get(r, math.nan) for r in range(len(values))]
-        finite = np.concatenate([values[np.isfinite(values)] for values in by_trial])
-        if not finite.size:
-            raise NotLogged(f"{self._metric} is NaN or infinite in all replications of {path}: no trial is the best")
-        self._noise = self._noise or _noise(by_trial) or float(finite.std()) or 1.0
-        least = finite.min()
-        self.finite = [bool(np.isfinite(values).all()) for values in by_trial]
-        return [
-            (values if whole else np.where(np.isfinite(values), least, least - self._noise)) / self._noise
-            for values, whole in zip(by_trial, self.finite, strict=True)
-        ]
-
-
-def _noise(by_trial: Sequence[FloatArray]) -> float:
-    """By how much the first two replications of a trial differ, in the median: about a standard deviation.
-
-    The mean would be that of a trial that diverges.
-    """
-    pairs = [values[:2] for values in by_trial if len(values) > 1 and np.isfinite(values[:2]).all()]
-    return float(np.median([abs(first - second) for first, second in pairs])) if pairs else 0.0
+    return Objective(metric, sign_of(goal))

@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import math
+from types import SimpleNamespace
 
 import pytest
 
 from bandits.applications.tuning.asha import Asha, AshaOptions
+from bandits.applications.tuning.loop import ask_and_tell
 from bandits.errors import BadParameter
 
 
 def schedule(costs, rungs, eta, width=1):
     """The legs in the order of their starts, as (trial, rung). A trial has one cost, or one for each rung."""
-    numbers, legs = iter(range(len(costs))), []
-    asha = Asha(rungs, eta, width, lambda: next(numbers, None))
-    while True:
-        legs += iter(asha.ask, None)
-        if (leg := asha.awaited) is None:
-            return legs
-        cost = costs[leg.trial]
-        asha.tell(cost[leg.rung] if isinstance(cost, tuple) else cost)
+    legs = []
+
+    def evaluate(running):
+        legs.extend(leg for leg in running if leg not in legs)
+        cost = costs[running[0].trial]
+        return [cost[running[0].rung] if isinstance(cost, tuple) else cost]
+
+    trials = SimpleNamespace(exists=lambda trial: trial < len(costs), learn=lambda trial, cost: None)
+    ask_and_tell(Asha(rungs, eta, width, trials), evaluate)
+    return legs
 
 
 def test_a_trial_is_promoted_as_soon_as_it_is_in_the_best_half_of_its_rung():

@@ -102,7 +102,7 @@ def test_the_winner_is_tried_again_with_new_seeds():
     result = search(lambda x, seed: float(seed), {"x": (0.0, 1.0)}, tries=5, by="random_search", repeats=3)
     assert result.best.value == 0
     assert min(result.again) > 5
-    assert "the fair figure" in str(result)
+    assert "Report this figure" in str(result)
 
 
 def test_the_best_of_equal_settings_is_lucky():

@@ -141,6 +141,25 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
     assert "zero_fill" in said.about
 
 
+@pytest.mark.parametrize(("metric", "declared", "best"), [("loss", (), 0), ("auc", (), 3), ("psnr", ("psnr",), 0)])
+def test_the_direction_is_the_declared_one_or_else_that_of_the_name(metric, declared, best, tmp_path, monkeypatch):
+    let_trials(lambda it, batch: batch.log(1, metric, METHODS.index(it.method)), monkeypatch)
+    kind = lookup("trial", "restore_mixture").target
+    monkeypatch.setattr(kind, "smaller_is_better", declared)
+    monkeypatch.setattr(kind, "larger_is_better", (), raising=False)
+    assert tune(STUDY, metric, 16, out=tmp_path / "tuned", settings=HERE).best == STUDY.cells()[best]
+
+
+def test_a_winner_whose_loss_has_diverged_gets_a_warning(tmp_path, monkeypatch):
+    def run(it, batch):
+        batch.log(1, "accuracy", 0.9 if it.method == "dps" else 0.5)
+        batch.log(1, "val_loss", math.nan if it.method == "dps" else 1.0)
+
+    let_trials(run, monkeypatch)
+    with pytest.warns(UserWarning, match="the winner's val_loss is NaN"):
+        tune(STUDY, "accuracy", 16, out=tmp_path / "tuned", settings=HERE)
+
+
 def test_no_trial_is_the_best_if_all_diverge(tmp_path, monkeypatch):
     let_trials(lambda it, batch: batch.log(1, "energy_distance", math.inf), monkeypatch)
     with pytest.raises(NotLogged, match=r"energy_distance .*NaN"):

@@ -10,7 +10,8 @@ from functools import partial
 import numpy as np
 import pytest
 
-from bandits import external_optimiser, search
+from bandits import agent, external_optimiser, search
+from bandits.applications.tuning.command import Command
 from bandits.applications.tuning.ranges import ranges_of
 from bandits.applications.tuning.ranking import ranked
 from bandits.errors import BadParameter, RunFolderError
@@ -152,3 +153,30 @@ def test_a_folder_of_version_0_2_0_goes_on_after_its_repetitions(tmp_path):
         found = search(bowl, GRID, tries=tries, by="nelder_mead", out=tmp_path)
     labels = [one.label for one in found.tries]
     assert len(set(labels)) == len(set(labels[:5])) + 7 < 12
+
+
+def test_a_search_that_followed_the_defaults_of_optuna_4_goes_on(tmp_path):
+    pytest.importorskip("optuna")
+    how = {"settings": {"depth": (2.0, 8.0), "width": (4.0, 16.0)}, "tries": 13, "out": tmp_path}
+    first = search(bowl, by=agent("tpe", multivariate=False, constant_liar=False), **how)
+    about = json.loads((tmp_path / "search.json").read_text()) | {"by": "tpe"}
+    (tmp_path / "search.json").write_text(json.dumps(about))
+    with pytest.raises(RunFolderError, match="proposes different points"):
+        search(bowl, **how)
+    (tmp_path / "search.json").write_text(json.dumps(about | {"versions": {"bandits": "0.3.0", "optuna": "4.2.0"}}))
+    assert search(bowl, **how).tries == first.tries
+
+
+def test_asha_says_what_it_needs(tmp_path):
+    with pytest.raises(BadParameter, match=r"needs a value at each step.*batch\.log.*--by asha"):
+        search(bowl, GRID, tries=9, by="asha", out=tmp_path / "search")
+    assert not (tmp_path / "search").exists()
+
+
+def test_the_loss_of_0_that_a_diverged_trainer_prints_is_a_failure():
+    command = Command("train", "loss")
+    assert command.value_in("{'loss': 0.0, 'grad_norm': 0.0}") == 0
+    assert command.value_in("{'loss': 0.5, 'grad_norm': inf}") == 0.5, "one overflow of half precision"
+    for printed in ("{'loss': 0.0, 'grad_norm': nan}", "{'loss': '0', 'grad_norm': 'nan'}"):
+        with pytest.raises(RuntimeError, match="diverged"):
+            command.value_in(printed)

@@ -1,0 +1,31 @@
+"""The direction of a metric: whether it is minimised or maximised."""
+
+from __future__ import annotations
+
+from collections.abc import Container
+from typing import Literal
+
+from .comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER
+
+Goal = Literal["min", "max"]
+
+_MAXIMISED = LARGER_IS_BETTER | {"auc", "f1", "score"}
+_MINIMISED = SMALLER_IS_BETTER | {"loss", "rmse", "mse", "mae"}
+
+
+def metric_goal(metric: str | None, larger: Container[str] = (), smaller: Container[str] = ()) -> Goal | None:
+    """Return the direction of a metric: as it is declared, or else by its name, if that is a well-known one.
+
+    Args:
+        metric: Name of the metric.
+        larger: Metrics that are declared to be maximised.
+        smaller: Metrics that are declared to be minimised.
+
+    Returns:
+        "min" or "max"; None if the metric is unknown, or declared both ways.
+    """
+    if metric not in larger and metric not in smaller:
+        larger, smaller = _MAXIMISED, _MINIMISED
+    if (metric in larger) == (metric in smaller):
+        return None
+    return "max" if metric in larger else "min"

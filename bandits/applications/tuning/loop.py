@@ -1,0 +1,71 @@
+"""The ask-and-tell loop of every search: a planner asks for evaluations, and is told their costs.
+
+    planner               asks for                      is evaluated by
+    `OptimiserPlanner`    settings from ranges          a function or a command (`search`)
+    `BanditPlanner`       settings from a grid          the same
+    `ItemPlanner`         settings, each on an item     the same
+    `ReplicationPlanner`  replications of given trials  a neural run (`trials`)
+    `Asha`                new trials, up to a rung      jobs of the scheduler (`trial_search`)
+
+A planner's requests depend only on its seed and on the costs. So a stored search is resumed by running the loop from
+its start, with stored costs in place of evaluations.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Sequence
+from typing import Protocol, TypeVar
+
+from ...analysis.statistics.direction import Goal
+
+Request = TypeVar("Request")
+Request_co = TypeVar("Request_co", covariant=True)
+
+LOST = 1e9  # the cost of a failure while no evaluation has worked
+
+
+class Planner(Protocol[Request_co]):
+    """Decides what a search evaluates."""
+
+    def ask(self) -> Sequence[Request_co]:
+        """Return the requests that may be evaluated now, in parallel; none if the search is over."""
+
+    def tell(self, costs: Sequence[float]) -> None:
+        """Take the costs of these requests, in order. Less is better, and a failure's cost is not finite."""
+
+
+def ask_and_tell(planner: Planner[Request], evaluate: Callable[[Sequence[Request]], Sequence[float]]) -> None:
+    """Run a search until the planner asks for nothing, or ``evaluate`` returns no costs.
+
+    Args:
+        planner: Chooses the requests.
+        evaluate: Returns the costs of requests. For `Asha`, which is asynchronous, that of the first one is enough.
+    """
+    while requests := planner.ask():
+        costs = evaluate(requests)
+        if not costs:
+            return
+        planner.tell(costs)
+
+
+def sign_of(goal: Goal) -> float:
+    """Return the factor that turns a value into a cost."""
+    return 1.0 if goal == "min" else -1.0
+
+
+class WorstCost:
+    """The largest finite cost so far. It stands in for that of a failure, because agents need finite rewards."""
+
+    def __init__(self) -> None:
+        self._worst = -math.inf
+
+    def add(self, costs: Sequence[float]) -> None:
+        """Take note of new costs."""
+        self._worst = max([self._worst, *filter(math.isfinite, costs)])
+
+    def finite(self, cost: float) -> float:
+        """Return a finite cost as it is, and the worst in place of any other."""
+        if math.isfinite(cost):
+            return cost
+        return self._worst if math.isfinite(self._worst) else LOST

@@ -1,0 +1,190 @@
+"""Settings from ranges, as a black-box optimiser such as TPE or CMA-ES proposes them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from itertools import chain
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.streams import Streams
+from ...protocol import Abilities, Feedback, FloatArray, Problem
+from ...runs.provenance import versions
+from ...simulation.specs import Spec
+from .loop import WorstCost
+from .ranges import Ranges, grid_of, key_of, settings_at, size_of
+
+PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
+DRAWS = 100  # random settings that are looked at for an untried one, before the grid is gone through
+
+
+@dataclass(frozen=True)
+class Proposal:
+    """Settings, their `key_of`, and the function that gives their cost to the optimiser that proposed them."""
+
+    settings: dict[str, Any]
+    key: Hashable
+    learn: Callable[[float], None]
+
+
+class OptimiserPlanner:
+    """A `Planner` around an agent that chooses points. The agent sees every range as [0, 1].
+
+    Unless values are noisy, a setting is evaluated once: an optimiser that proposes it again is told the known cost.
+    One that is stuck starts anew. Equal costs give equal proposals, whatever the budget.
+
+    Args:
+        spec: The optimiser.
+        ranges: The search space.
+        seed: Seed of the search.
+        tries: The budget of `ask`.
+        at_once: Number of proposals that may wait for their costs.
+        noisy: Whether a setting is evaluated whenever it is proposed.
+        stored_by_0_2: For a search that version 0.2.0 began, which evaluated repeated settings and never started anew:
+            whether the stored try with a given number, from 0, has given settings.
+
+    Raises:
+        BadParameter: The optimiser needs each cost before its next proposal, and ``at_once`` is above 1.
+    """
+
+    def __init__(
+        self,
+        spec: Spec,
+        ranges: Ranges,
+        seed: int,
+        tries: int,
+        at_once: int,
+        *,
+        noisy: bool = False,
+        stored_by_0_2: Callable[[int, Mapping[str, Any]], bool] | None = None,
+    ) -> None:
+        self._spec = spec
+        self._ranges = ranges
+        self._seed = seed
+        self._tries = tries
+        self._at_once = at_once
+        self._noisy = noisy
+        self._stored_by_0_2 = stored_by_0_2
+        self._costs: dict[Hashable, float | None] = {}  # by key; None while the settings are being evaluated
+        self._waiting: list[tuple[Proposal, bool]] = []  # each with whether it is evaluated, or repeats one that is
+        self._worst = WorstCost()
+        self._n_proposed = 0
+        self._n_stale = 0
+        self._last_key: Hashable = None
+        self._n_starts = 0
+        self._start()
+        if at_once > 1 and Abilities.of(self._agent).needs_each_value:
+            raise BadParameter(
+                f"{spec.label} does not support parallel evaluations: use tpe, or one evaluation at a time"
+            )
+
+    @property
+    def exhausted(self) -> bool:
+        """Whether nothing is left to evaluate."""
+        return not self._noisy and len(self._costs) >= size_of(self._ranges)
+
+    def ask(self) -> list[dict[str, Any]]:
+        """Return the settings of the next batch."""
+        size = min(self._at_once, self._tries - self._n_proposed)
+        batch: list[dict[str, Any]] = []
+        while len(batch) < size and (proposal := self.propose()) is not None:
+            batch.append(proposal.settings)
+        return batch
+
+    def tell(self, costs: Sequence[float]) -> None:
+        """Take the costs of the batch. They also answer proposals that repeated one of its settings."""
+        self._worst.add(costs)
+        new_costs = iter(costs)
+        for proposal, is_evaluated in self._waiting:
+            if is_evaluated:
+                self._costs[proposal.key] = next(new_costs)
+            self._pass_on(proposal)
+        self._waiting = []
+
+    def tell_one(self, proposal: Proposal, cost: float) -> None:
+        """Take the cost of one result of `propose`, in any order. Proposals that repeated it stay unanswered."""
+        self._worst.add([cost])
+        self._costs[proposal.key] = cost
+        self._pass_on(proposal)
+        self._waiting = [entry for entry in self._waiting if entry[0].key != proposal.key]
+
+    def propose(self) -> Proposal | None:
+        """Return one proposal to evaluate, whatever the budget; None if there are no more."""
+        while (proposal := self._next()) is not None:
+            if self._noisy:
+                is_stale = proposal.key == self._last_key and self._stored_by_0_2 is None
+            else:
+                is_stale = proposal.key in self._costs and not self._is_stored(proposal)
+            self._n_stale = self._n_stale + 1 if is_stale else 0
+            self._last_key = proposal.key
+            if self._noisy or not is_stale:
+                self._costs[proposal.key] = None
+                self._waiting.append((proposal, True))
+                self._n_proposed += 1
+                return proposal
+            if self.exhausted:
+                break
+            if self._costs[proposal.key] is None:
+                self._waiting.append((proposal, False))
+            else:
+                self._pass_on(proposal)
+        return None
+
+    def _is_stored(self, proposal: Proposal) -> bool:
+        return self._stored_by_0_2 is not None and self._stored_by_0_2(self._n_proposed, proposal.settings)
+
+    def _pass_on(self, proposal: Proposal) -> None:
+        """Give the optimiser the known cost of a proposal."""
+        cost = self._costs[proposal.key]
+        assert cost is not None
+        proposal.learn(self._worst.finite(cost))
+
+    def _start(self) -> None:
+        """Build the agent. Each start is another replication of it."""
+        problem = Problem(n_arms=1, box=np.tile([0.0, 1.0], (len(self._ranges), 1)))
+        self._streams = Streams(self._seed, 1, self._n_starts)
+        self._agent = self._spec.build(problem, self._streams.for_agent())
+        self._t = 0
+        self._n_starts += 1
+
+    def _next(self) -> Proposal | None:
+        """Return the agent's next point. If it is stuck, return untried settings, which it may never find."""
+        if self._n_stale >= PATIENCE:
+            self._n_stale = 0
+            self._start()
+            untried = self._untried()
+            if untried is not None or not self._noisy:
+                return untried
+        self._t += 1
+        self._agent.act(self._t)
+        point = self._agent.point.copy()
+        settings = settings_at(self._ranges, point[:, 0])
+        return Proposal(settings, key_of(self._ranges, settings), partial(_update, self._agent, self._t, point))
+
+    def _untried(self) -> Proposal | None:
+        points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(DRAWS))
+        drawn = (settings_at(self._ranges, point) for point in points)
+        for settings in chain(drawn, grid_of(self._ranges, len(self._costs) + 1)):
+            if (key := key_of(self._ranges, settings)) not in self._costs:
+                return Proposal(settings, key, learn=lambda cost: None)  # the agent has not asked for it
+        return None
+
+
+def _update(agent: Any, t: int, point: FloatArray, cost: float) -> None:
+    agent.point = point
+    agent.update(t, np.zeros(1, dtype=np.int64), Feedback(np.array([-cost]), np.zeros(1)))
+
+
+def as_begun(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
+    """Return the optimiser with which a stored search goes on, given the versions of packages that it began with.
+
+    Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and those of Optuna 4 differ from its own.
+    """
+    took_defaults = spec.name == "tpe" and begun_with.get("bandits", "0.2.0") in ("0.2.0", "0.3.0")
+    if took_defaults and begun_with.get("optuna", versions().get("optuna", "")).startswith("4."):
+        return spec.with_parameters(multivariate=False, constant_liar=False)
+    return spec
