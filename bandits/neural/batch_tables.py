@@ -1,4 +1,4 @@
-"""What finished batches have logged and kept, as the tables of a run folder."""
+"""The metrics, tensors and files of finished batches, as the tables of a run folder."""
 
 from __future__ import annotations
 
@@ -52,7 +52,9 @@ def tensors_of(batches: list[Batch], keep: int) -> pa.Table | None:
     rows: list[dict[str, Any]] = []
     for batch in batches:
         for i, replication in enumerate(batch.replications):
-            for name, tensor in batch.tensors.items() if replication < keep else ():
+            if replication >= keep:
+                continue
+            for name, tensor in batch.tensors.items():
                 values = tensor[i].astype(np.float64)
                 words = batch.words[name][i] if name in batch.words else None
                 row = {"replication": replication, "name": name, "shape": values.shape, "values": values.ravel()}

@@ -119,8 +119,9 @@ class ModelCache:
                 self.clear()  # others may share the tensors
                 cause = "was changed in place without gradients" if lost else "has lazy modules"
                 notes.append(f"batch.model({full_key[0]!r}) {cause}, and is loaded again: change a copy.deepcopy of it")
-        for full_key in new if len(lent) > 1 else ():
-            if lent[full_key].differs():  # it was made by changing another model, and will be made so again
+        for full_key in new:
+            # It was made by changing another model, and will be made so again.
+            if len(lent) > 1 and lent[full_key].differs():
                 self._forget(full_key)
         for note in notes:
             warnings.warn(note, stacklevel=1)
@@ -172,7 +173,9 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
         return 0
     seen.add(id(model))
     if isinstance(model, Tensor):
-        return 0 if nn.parameter.is_lazy(model) or model.is_meta else model.numel() * model.element_size()
+        if nn.parameter.is_lazy(model) or model.is_meta:
+            return 0
+        return model.numel() * model.element_size()
     parts: Iterable[Any] = ()
     if isinstance(model, nn.Module):
         parts = (*model.parameters(), *model.buffers())

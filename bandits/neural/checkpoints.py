@@ -37,10 +37,10 @@ class Checkpoint:
     """The checkpoint of one batch.
 
     Args:
-        cell: What is run.
+        cell: The trial's cell.
         first: First replication of the batch.
         size: Number of its replications.
-        device: Where it computes.
+        device: The torch device.
         until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
     """
 

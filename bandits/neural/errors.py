@@ -73,7 +73,7 @@ class NumericalError(PlayError):
     Attributes:
         t: Index of the schedule, or round.
         step: Number of the step, from 0.
-        which: What was not finite first.
+        which: The first quantity that was not finite.
         state: The last state that was, for diagnosis.
     """
 

@@ -21,14 +21,15 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
 from ..errors import BadParameter, UsageError
-from ..protocol import method
+from ..interfaces import supports
 from ..registry import entries
 from ..simulation.cell import LeftOut
 from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
 from ..simulation.specs import Spec, alike, key_of, only_known, written
-from ..simulation.sweeps import check_targets, rows_of, versions
+from ..simulation.sweeps import check_targets, expanded, rows_of
 from . import NOISE_VERSION
 from .trial_cells import Training, TrainingCell, TrialCell, properties_of
+from .trial_interfaces import SupportsCheck, SupportsRun
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -73,9 +74,9 @@ class NeuralExperiment:
         claim: The claim to test, in a sentence that names its source. The report starts with it and with the result.
         about: For each task, the trial that the claim is about. Without it, the result is about the best trial.
         summary: One line that says what the experiment shows.
-        pretrained: What ``--model`` runs instead: an experiment whose trials have the parameters ``model`` and
+        pretrained: The experiment that ``--model`` runs instead. Its trials have the parameters ``model`` and
             ``weights``.
-        on_pixels: The same for a pipeline without latents, such as ``DDPMPipeline``.
+        on_pixels: Takes the place of ``pretrained`` for a pipeline without latents, such as ``DDPMPipeline``.
 
     Example:
         >>> from bandits import NeuralExperiment, trial
@@ -110,8 +111,10 @@ class NeuralExperiment:
             common(self.name, self.replications, self.seed),
             trials=declared("trial", self.trials, self.name),
             keep=whole("keep", self.keep, 0, MAX_REPLICATIONS),
-            **{name: declared("trial", specs, self.name) if (specs := getattr(self, name)) else () for name in _CHOSEN},
         )
+        for name in _CHOSEN:
+            specs = getattr(self, name)
+            vars(self)[name] = declared("trial", specs, self.name) if specs else ()
 
     def replace(self, **changes: Any) -> NeuralExperiment:
         """Return a copy with some fields replaced."""
@@ -152,11 +155,13 @@ class NeuralExperiment:
             self._need(parameter)
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
-            """With the values; those that differed in these parameters alone become one."""
-            new = [version for spec in specs for version in versions(spec, rows)]
+            """Set the values. Trials that differed in these parameters alone become one."""
+            new = expanded(specs, rows)
             return list({key_of({spec.name: written(spec.parameters)}): spec for spec in new}.values())
 
-        chosen = {name: changed(getattr(self, name)) if len(rows) == 1 else () for name in _CHOSEN}
+        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_CHOSEN, ())  # a sweep leaves no single trial to mark
+        if len(rows) == 1:
+            chosen = {name: changed(getattr(self, name)) for name in _CHOSEN}
         return self.replace(trials=changed(self.trials), **chosen)
 
     def on(self, model: str, weights: str) -> NeuralExperiment:
@@ -188,15 +193,18 @@ class NeuralExperiment:
         for name in places:
             self._need(name)
 
-        def put(specs: Sequence[Spec]) -> list[Spec]:
-            return [
-                dataclasses.replace(spec, given={**spec.given, **places}) if all(map(spec.takes, places)) else spec
-                for spec in specs
-            ]
+        def moved(spec: Spec) -> Spec:
+            if not all(map(spec.takes, places)):
+                return spec
+            return dataclasses.replace(spec, given={**spec.given, **places})
 
-        specs = ("trials", *_CHOSEN)
-        small = {name: put(value) if name in specs else value for name, value in self.smoke.items()}
-        return self.replace(**{name: put(getattr(self, name)) for name in specs}, smoke=small)
+        changes: dict[str, Any] = {}
+        smoke = dict(self.smoke)
+        for name in ("trials", *_CHOSEN):
+            changes[name] = [moved(spec) for spec in getattr(self, name)]
+            if name in smoke:
+                smoke[name] = [moved(spec) for spec in smoke[name]]
+        return self.replace(**changes, smoke=smoke)
 
     def with_model(self, model: str) -> NeuralExperiment:
         """Return the version of this experiment for a pre-trained pipeline, with the digest of the pipeline.
@@ -224,7 +232,9 @@ class NeuralExperiment:
                 "and with trials that have the parameter 'model'"
             )
         pipeline = examine(model)
-        chosen = self.on_pixels if self.on_pixels is not None and pipeline.family == "pixels" else self.pretrained
+        chosen = self.pretrained
+        if pipeline.family == "pixels" and self.on_pixels is not None:
+            chosen = self.on_pixels
         return chosen.on(location_of(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
@@ -303,10 +313,10 @@ class NeuralExperiment:
 
     def _checked(self, spec: Spec) -> TrialCell:
         built = spec.build()
-        if not method(built, "run"):
+        if not supports(built, SupportsRun):
             raise BadParameter(f"trial {spec.label} has no method run(batch)")
-        if check := method(built, "check"):
-            check()
+        if supports(built, SupportsCheck):
+            built.check()
         properties_of(spec)
         return TrialCell(spec, self.seed, self.replications, self.keep)
 

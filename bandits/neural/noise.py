@@ -21,7 +21,7 @@ class Noise:
     Args:
         seed: Seed of the run.
         samples: Index of each sample of the batch, (B,): the replications.
-        device: Where draws are wanted.
+        device: The device to which draws are moved.
         dtype: Floating-point type of the draws; float64 for checks against closed forms.
         salt: Whole numbers or words that name a stream, such as "data" or "sampling".
     """
@@ -75,4 +75,5 @@ class Noise:
 
 def _word(salt: int | str) -> int:
     """A positive word of a seed: `numpy.random.SeedSequence` pads with zeros, so that a zero would change nothing."""
-    return 1 + (zlib.crc32(salt.encode()) if isinstance(salt, str) else salt)
+    number = zlib.crc32(salt.encode()) if isinstance(salt, str) else salt
+    return 1 + number

@@ -46,7 +46,7 @@ Images = NDArray[np.uint8]  # (n, 3, H, W)
 
 
 def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
-    """How the images of each trial compare with the real ones: one row per trial.
+    """Compare the images of each trial with the real ones: one row per trial.
 
     Args:
         log: Of a run whose trials kept images, and what they should look like.
@@ -63,7 +63,12 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
     import pandas as pd
 
     need_torch("computing KID or LPIPS")
-    compare = _lpips() if judge == "lpips" else _kid(_inception() if judge == "inception" else _features_of(judge))
+    if judge == "lpips":
+        compare = _lpips()
+    elif judge == "inception":
+        compare = _kid(_inception())
+    else:
+        compare = _kid(_features_of(judge))
     rows = []
     for facts in log.trials:
         tensors = log.kept(facts)
@@ -83,7 +88,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
 
 
 def kid_parts(x: FloatArray, y: FloatArray) -> FloatArray:
-    """What each of n pairs of features (n, d) adds to KID, which is the mean: (n,), pseudo-values of the jackknife."""
+    """Return the jackknife pseudo-values of KID, (n,), for n pairs of features (n, d). Their mean is KID."""
     n = len(x)
 
     def kernel(a: FloatArray, b: FloatArray) -> FloatArray:

@@ -26,7 +26,7 @@ def seed_everything(seed: int) -> None:
 
 
 def states(device: torch.device) -> tuple[list[Tensor], str]:
-    """What the next random numbers depend on: torch's generators, the CPU's first, and NumPy's and Python's as text."""
+    """Return the states of the global generators: torch's, the CPU's first, and NumPy's and Python's as text."""
     gpus = torch.cuda.get_rng_state_all() if device.type == "cuda" else []
     name, key, *rest = np.random.get_state()  # noqa: NPY002 - trials may draw from it
     return [torch.get_rng_state(), *gpus], json.dumps([random.getstate(), [name, np.asarray(key).tolist(), *rest]])
@@ -49,11 +49,12 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
     """Isolate the global generators: draws and seeds inside change no later random number, on this device or the CPU.
 
     Args:
-        device: Where inside draws.
-        seed: What to seed all generators with first, if anything.
+        device: The device on which the block draws.
+        seed: A seed for all generators; None leaves them as they are.
     """
     of_python, of_numpy = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
-    with torch.random.fork_rng(devices=[device] if device.type == "cuda" else []):
+    gpus = [device] if device.type == "cuda" else []
+    with torch.random.fork_rng(devices=gpus):
         try:
             if seed is not None:
                 seed_everything(seed)

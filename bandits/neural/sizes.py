@@ -8,6 +8,7 @@ from contextlib import suppress
 from ..errors import BadParameter, UsageError
 from ..scheduler.settings import Settings
 from ..simulation.values import short
+from ..text.wording import count
 from .devices import device_for
 from .experiment import NeuralExperiment
 from .trial_cells import TrialCell
@@ -55,7 +56,9 @@ def sized(
         with suppress(UsageError):  # a change may name a trial that only the smoke size has
             whole = change(whole)
         if less := _reductions(whole, chosen):
-            size = f"at its smoke size: {', '.join(less)}{'' if smoke else ' (--full for the full size)'}"
+            size = f"at its smoke size: {', '.join(less)}"
+            if not smoke:
+                size += " (--full for the full size)"
     reason = "no GPU is visible: " if lacks else ""
     if lacks and settings.cluster_gpus is not None:
         reason = "the cluster has no GPU (--device cuda waits for one): "
@@ -63,20 +66,22 @@ def sized(
 
 
 def _reductions(whole: NeuralExperiment, small: NeuralExperiment) -> list[str]:
-    """What the small version has less of, or has otherwise: replications, trials, and the values of parameters."""
+    """List how the smoke size differs from the full one: replications, trials, and the values of parameters."""
     counts = {
         "replication": (small.replications, whole.replications),
         "trial": (len(small.trials), len(whole.trials)),
     }
-    less = [f"{now} {what}{'s' * (now != 1)} instead of {was}" for what, (now, was) in counts.items() if now != was]
+    less = [f"{count(now, what)} instead of {was}" for what, (now, was) in counts.items() if now != was]
     before = _values(whole)
     after = _values(small)
     changed = []
     for name in (name for name in after if name in before):
         new = [value for value in after[name] if value not in before[name]]
         gone = [value for value in before[name] if value not in after[name]]
-        if new:
-            changed.append(f"{name}={_listed(new)}" + (f" instead of {_listed(gone)}" if gone else ""))
+        if new and gone:
+            changed.append(f"{name}={_listed(new)} instead of {_listed(gone)}")
+        elif new:
+            changed.append(f"{name}={_listed(new)}")
         elif gone and all(isinstance(spec.parameters.get(name, ""), str) for spec in whole.trials):  # such as methods
             changed.append(f"without {name}={_listed(gone)}")
     if len(changed) > _MOST_NAMED + 1:

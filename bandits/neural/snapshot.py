@@ -226,7 +226,9 @@ def _parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
 
 def _items(container: Any) -> list[Any]:
     """The items of a container; of a dict, keys and values in turn."""
-    return list(chain.from_iterable(container.items()) if isinstance(container, dict) else container)
+    if isinstance(container, dict):
+        return list(chain.from_iterable(container.items()))
+    return list(container)
 
 
 def _same(these: list[Any], those: list[Any]) -> bool:

@@ -9,11 +9,12 @@ from typing import Any, ClassVar
 
 from ..analysis.results.trials.variants import LISTS
 from ..errors import BadParameter, BanditsError, did_you_mean, in_one_line
-from ..protocol import method
+from ..interfaces import supports
 from ..registry import lookup
 from ..simulation.specs import Spec, key_of, written
 from . import NOISE_VERSION, checks
 from .training.declared import changed
+from .trial_interfaces import SupportsNeeds
 
 
 @dataclass(frozen=True)
@@ -47,7 +48,7 @@ class TrainingCell:
     """The training of a model that trials need. It has one replication, and its log is the training curve.
 
     Attributes:
-        training: What to train.
+        training: The recipe, with its seed and settings.
     """
 
     training: Training
@@ -137,9 +138,11 @@ class TrialCell:
         Raises:
             UsageError: Its ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
         """
-        needs = method(self.trial.build(), "needs")
+        built = self.trial.build()
+        if not supports(built, SupportsNeeds):
+            return []
         try:
-            return [TrainingCell(training).checked() for training in needs()] if needs else []
+            return [TrainingCell(training).checked() for training in built.needs()]
         except BanditsError as error:
             raise type(error)(f"trial {self.label} needs a model, but {error}") from error
         except (Exception, SystemExit) as error:

@@ -50,7 +50,7 @@ class TrialJob(Job):
     """Runs one trial.
 
     Attributes:
-        cell: What to run.
+        cell: The trial, with its seed and replications.
         device: "cuda" or "cpu".
         gpus: Share of a GPU that a task takes.
         batch: Replications per batch; None leaves it to the trial.
@@ -75,8 +75,9 @@ class TrialJob(Job):
     @cached_property
     def at_once(self) -> int:
         """Replications per batch."""
-        declared = self.cell.attribute("at_once", AT_ONCE)
-        return max(1, int(declared) if self.batch is None else self.batch)
+        if self.batch is not None:
+            return max(1, self.batch)
+        return max(1, int(self.cell.attribute("at_once", AT_ONCE)))
 
     @property
     def one_batch(self) -> bool:
@@ -133,15 +134,22 @@ class TrialJob(Job):
         size = min(self.at_once, self.replications)
         times = [time.perf_counter()]
         outputs = []
-        for first in (0, size) if cold and not self.one_batch else (0,):
+        firsts = [0]
+        if cold and not self.one_batch:
+            firsts.append(size)
+        for first in firsts:
             outputs.append(self._run([(first, size)]))
             times.append(time.perf_counter())
         seconds = times[-1] - times[-2]
         kept = outputs[0].tensors
         batches = -(-self.replications // size)
         written = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
-        files = kept["file"].nbytes if kept is not None and "file" in kept.column_names else 0  # of every batch
-        once = 0 if kept is None else len(encode(kept.drop_columns(["file"] if files else [])))
+        files = 0  # bytes of every batch
+        once = 0  # bytes of the tensors, which only the first replications keep
+        if kept is not None:
+            if "file" in kept.column_names and (files := kept["file"].nbytes):
+                kept = kept.drop_columns(["file"])
+            once = len(encode(kept))
         return Estimate(
             seconds=seconds / size,
             rows=256,
@@ -199,7 +207,8 @@ class TrialJob(Job):
         To the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE` elsewhere.
         """
         then = facts_of(logged)
-        job = replace(self, until=Until(**then["stopped"]) if "stopped" in then else None)
+        until = Until(**then["stopped"]) if "stopped" in then else None
+        job = replace(self, until=until)
         now = job._run([(first, size) for first, size in then["batches"] if first <= replication < first + size])
         used = _by_digest(then["weights"])
         here = _by_digest(now.facts["weights"])
@@ -209,7 +218,8 @@ class TrialJob(Job):
         same_setup = all(now.facts.get(name) == then.get(name) for name in ("device", "torch", "libraries"))
         mine = pc.equal(now.rows["replication"], replication)
         rows = logged.filter(pc.equal(logged["replication"], replication)).replace_schema_metadata(None)
-        return compare_rows(rows, now.rows.filter(mine), 0.0 if same_setup else TOLERANCE)
+        tolerance = 0.0 if same_setup else TOLERANCE
+        return compare_rows(rows, now.rows.filter(mine), tolerance)
 
     def _twice(self, done: Batch) -> list[str]:
         """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
@@ -250,14 +260,15 @@ class TrialJob(Job):
                     raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
             else:
                 yield batch
-                first, emptied = first + size, False
+                first += size
+                emptied = False
                 continue
             if not crowded:
                 _fits[job] = size // 2
                 notes.append(
                     f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
                 )
-            _free_memory()  # only now is the error gone, and with it what it held
+            _free_memory()  # only now is the error gone, and with it the tensors that it held
             emptied = True
 
     def _batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
@@ -278,7 +289,9 @@ class TrialJob(Job):
                 raise Stopped
 
         def attempt() -> Batch:
-            checkpoint = None if listeners is None else Checkpoint(self.cell, first, size, device, self.until)
+            checkpoint = None
+            if listeners is not None:
+                checkpoint = Checkpoint(self.cell, first, size, device, self.until)
             models = models_on(device, self.gpus)
             batch = Batch(
                 self.cell.seed,

@@ -39,7 +39,7 @@ class Adapter:
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """What a folder holds, as far as possible from its settings: the networks may not fit into memory.
+        """Describe a folder's pipeline, as far as possible from its settings: the networks may not fit into memory.
 
         Raises:
             AdapterError: The pipeline lacks a part, or its networks do not fit each other or this adapter.
@@ -76,7 +76,7 @@ class Adapter:
 
     @property
     def shift(self) -> float:
-        """What is taken from the VAE's latents before they are scaled."""
+        """The offset that is subtracted from the VAE's latents before they are scaled."""
         return self.vae.config.shift_factor or 0.0
 
     def encode(self, x: Tensor) -> Tensor:

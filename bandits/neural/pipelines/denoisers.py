@@ -111,8 +111,10 @@ class FlowDenoiser(FlowEps):
         return self.schedule.largest_offset(steps)
 
     def prompt(self, text: str = "") -> Any:
-        """Condition that a text stands for, not weighted beyond what it says."""
-        return self.pipeline.prompt(text, 1.0) if isinstance(self.pipeline, Flux) else self.pipeline.prompt(text)
+        """Encode a text as a condition, without extra guidance."""
+        if isinstance(self.pipeline, Flux):
+            return self.pipeline.prompt(text, 1.0)
+        return self.pipeline.prompt(text)
 
 
 def adapter_for(folder: Path) -> Any:
@@ -124,4 +126,6 @@ def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
     """Load a pipeline of images as one of the families of `Batch.pretrained`, with the options of `Adapter.load`."""
     named: dict[str, Any] = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
     adapter = (named.get(family) or adapter_for(locate(model))).load(model, **options)
-    return FlowDenoiser(adapter) if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3) else adapter
+    if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3):
+        return FlowDenoiser(adapter)
+    return adapter

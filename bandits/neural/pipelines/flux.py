@@ -74,7 +74,7 @@ class Flux(Adapter):
 
     @torch.no_grad()
     def prompt(self, text: str = "", guidance: float = 3.5) -> Prompt:
-        """What a text stands for."""
+        """Encode a text as a condition."""
         self._need_for_prompts("tokenizer", "text_encoder", "tokenizer_2", "text_encoder_2")
         words, pooled, _ = self.pipeline.encode_prompt(text, None, max_sequence_length=WORDS)
         return Prompt(words, pooled, guidance)
@@ -91,10 +91,13 @@ class Flux(Adapter):
         own = number_type(network)
         height, width = (side // 2 for side in y.shape[2:])
         tokens = functional.pixel_unshuffle(y, 2).flatten(2).mT
+        guidance = None
+        if network.config.guidance_embeds:
+            guidance = torch.full((len(y),), cond.guidance, device=y.device)
         out = network(
             hidden_states=tokens.to(own),
             timestep=(t.float() * 1000).to(own) / 1000,  # rounded as the library has it
-            guidance=torch.full((len(y),), cond.guidance, device=y.device) if network.config.guidance_embeds else None,
+            guidance=guidance,
             pooled_projections=cond.pooled.to(own).expand(len(y), -1),
             encoder_hidden_states=cond.words.to(own).expand(len(y), -1, -1),
             txt_ids=torch.zeros(cond.words.shape[1], 3, device=y.device, dtype=own),
@@ -106,7 +109,7 @@ class Flux(Adapter):
 
 
 def time_shift(scheduler: Any, tokens: int, max_shift: float) -> float:
-    """How far the library shifts the times for an image of so many tokens, unless its scheduler has other settings."""
+    """Return diffusers' default shift of the time steps for an image of so many tokens."""
     from diffusers.pipelines.flux.pipeline_flux import calculate_shift
 
     usual = {"base_image_seq_len": 256, "max_image_seq_len": 4096, "base_shift": 0.5, "max_shift": max_shift}

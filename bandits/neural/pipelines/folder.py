@@ -127,7 +127,7 @@ def _files_of(folder: Path, part: str) -> list[Path]:
 
 
 def settings_of(file: Path) -> dict[str, Any]:
-    """What a settings file of a pipeline says.
+    """Read a settings file of a pipeline.
 
     Raises:
         AdapterError: It cannot be read.
@@ -140,7 +140,7 @@ def settings_of(file: Path) -> dict[str, Any]:
 
 
 def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
-    """What a class of the library transformers, such as ``AutoModel``, loads from a folder.
+    """Load a folder with a class of transformers, such as ``AutoModel``.
 
     Code that lies there is not run. Unless it is told so, the library asks, and a worker cannot reply.
 
@@ -161,7 +161,7 @@ def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
 
 
 def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
-    """What the class of diffusers with that name loads from a folder; ``options`` are for ``from_pretrained``."""
+    """Load a folder with the diffusers class of that name; ``options`` are for ``from_pretrained``."""
     with loading(f"the pipeline at '{folder}'"):
         import diffusers
 

@@ -42,7 +42,7 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
     Args:
         model: Folder, or name in the local cache of the hub.
         weights: Digest that it must have; empty for any.
-        families: Those that it may be of.
+        families: The families that are accepted.
 
     Raises:
         UsageError: A package is not installed.
@@ -57,7 +57,10 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
     stats = [(path, path.stat()) for path in sorted(folder.rglob("*")) if path.is_file()]
     state = tuple((path, stat.st_size, stat.st_mtime_ns) for path, stat in stats)
     if state not in _examined:
-        _examined[state] = _look_at(folder) if of_images else Pipeline(encoder.digest_of(folder), "encoder")
+        if of_images:
+            _examined[state] = _look_at(folder)
+        else:
+            _examined[state] = Pipeline(encoder.digest_of(folder), "encoder")
     pipeline = _examined[state]
     if pipeline.family not in families:
         needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
@@ -69,14 +72,16 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
 
 def instead(model: str, family: str) -> str:
     """The end of a refusal: the experiments whose trials list this family in ``families``; empty if there are none."""
+    attribute = "on_pixels" if family == "pixels" else "pretrained"
     names = []
     for entry in entries("experiment"):
-        pretrained = getattr(entry.target, "pretrained", None)
-        version = getattr(entry.target, "on_pixels", None) if family == "pixels" else pretrained
+        version = getattr(entry.target, attribute, None)
         if version and all(family in getattr(lookup("trial", s.name).target, "families", ()) for s in version.trials):
             names.append(entry.name)
+    if not names:
+        return ""
     others = f" (or {', '.join(names[1:])})" if names[1:] else ""
-    return f". Try: bandits run {names[0]} --model {shlex.quote(model)}{others}" if names else ""
+    return f". Try: bandits run {names[0]} --model {shlex.quote(model)}{others}"
 
 
 def _look_at(folder: Path) -> Pipeline:

@@ -92,7 +92,9 @@ class Schedule:
         """
         if wanted is None:
             return self.largest_offset(steps)
-        return min(wanted, len(self) - 1 - (len(self) // steps) * (steps - 1)) if steps <= len(self) else wanted
+        if steps > len(self):
+            return wanted
+        return min(wanted, len(self) - 1 - (len(self) // steps) * (steps - 1))
 
     def largest_offset(self, steps: int) -> int:
         """The offset with which a sampler of so many steps starts as near to pure noise as even strides allow.
@@ -117,7 +119,8 @@ def linear(n: int = 1000, start: float = 1e-4, end: float = 0.02, *, set_alpha_t
 
 def _from_betas(betas: Tensor, set_alpha_to_one: bool) -> Schedule:
     alphas = torch.cumprod(1 - betas, 0).tolist()
-    return Schedule(tuple(alphas), 1.0 if set_alpha_to_one else alphas[0])
+    final_alpha = 1.0 if set_alpha_to_one else alphas[0]
+    return Schedule(tuple(alphas), final_alpha)
 
 
 def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
@@ -133,7 +136,9 @@ def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
         return out
     alpha = alpha.view(-1, *[1] * (z.dim() - 1))
     signal, noise = alpha.sqrt().to(z), (1 - alpha).sqrt().to(z)
-    return signal * out + noise * z if prediction == "v_prediction" else (z - signal * out) / noise
+    if prediction == "v_prediction":
+        return signal * out + noise * z
+    return (z - signal * out) / noise
 
 
 def tweedie(z: Tensor, eps: Tensor, alpha: float) -> Tensor:
@@ -163,7 +168,8 @@ def ddim_step(
 
 def _root(part: float, like: Tensor) -> float:
     """Square root in the precision of ``like``: to the bit what libraries get that keep their alphas in it."""
-    return _root_in(part, torch.float64 if like.dtype == torch.float64 else torch.float32)
+    dtype = torch.float64 if like.dtype == torch.float64 else torch.float32
+    return _root_in(part, dtype)
 
 
 @lru_cache(4096)

@@ -118,7 +118,7 @@ class StableCascade:
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """What a folder holds, and its digest; refused if it lacks a part. The networks are not loaded."""
+        """Describe a folder's pipeline without loading its networks; refuse it if it lacks a part."""
         check_parts(folder, PARTS)
         for part in OTHERS:
             if not (folder / part).exists():
@@ -138,8 +138,9 @@ class StableCascade:
         digest = cls.look_at(folder).digest
         prior = open_pipeline("StableCascadePriorPipeline", folder, dtype=dtype)
         decoder = _decoder_for(prior, folder, dtype)
-        own = prior.image_encoder
-        describes = load_csd(folder / CSD, own.config).to(device) if (folder / CSD).is_file() else own
+        describes = prior.image_encoder
+        if (folder / CSD).is_file():
+            describes = load_csd(folder / CSD, describes.config).to(device)
         previewer = load_previewer(folder / OTHERS[-1])
         return cls(prior.to(device), decoder.to(device), previewer.to(device), describes, digest=digest)
 
@@ -150,10 +151,13 @@ class StableCascade:
 
     @torch.no_grad()
     def prompt(self, text: str = "", image: Tensor | None = None) -> Prompt:
-        """What a text stands for, and images (B, 3, H, W) in [-1, 1] beside it."""
+        """Encode a text, and optionally images (B, 3, H, W) in [-1, 1], as a condition."""
         words, pooled, *_ = self.pipeline.encode_prompt(self.prior.device, 1, 1, False, prompt=text)
-        shown = words.new_zeros(1, self.prior.config.clip_image_in_channels)
-        return Prompt(words, pooled, (shown if image is None else self._embedded(self.encoder, image)).unsqueeze(1))
+        if image is None:
+            shown = words.new_zeros(1, self.prior.config.clip_image_in_channels)
+        else:
+            shown = self._embedded(self.encoder, image)
+        return Prompt(words, pooled, shown.unsqueeze(1))
 
     def eps(self, z: Tensor, t: Tensor, cond: Prompt | None = None) -> Tensor:
         """Noise in latents z (B, C, h, w) at the indices t (B,), given a prompt."""
@@ -190,7 +194,7 @@ class StableCascade:
         return scaled
 
     def _embedded(self, encoder: Any, x: Tensor) -> Tensor:
-        """What an encoder of CLIP makes of images: scaled to its size, and to the colours that it knows."""
+        """Embed images with a CLIP encoder, after resizing them and normalising their colours."""
         side = encoder.config.image_size
         known = self.pipeline.feature_extractor
         small = functional.interpolate(x, (side, side), mode="bicubic", antialias=True, align_corners=False)

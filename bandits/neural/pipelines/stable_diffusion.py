@@ -148,7 +148,8 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
     except ScheduleError as error:
         raise AdapterError(f"the alphas of {type(scheduler).__name__} cannot be used: {error}") from error
     trailing = ddim.config.timestep_spacing == "trailing"
-    return schedule, None if trailing else int(ddim.config.steps_offset), prediction
+    offset = None if trailing else int(ddim.config.steps_offset)
+    return schedule, offset, prediction
 
 
 def _check_networks(pipeline: Any, folder: Path) -> None:

@@ -58,7 +58,8 @@ class StableDiffusion3(Adapter):
         """Times of a sampler for images of so many pixels on a side: the library's."""
         scheduler = self.pipeline.scheduler
         mu = time_shift(scheduler, (side // self.reduction) ** 2, max_shift=1.16)
-        scheduler.set_timesteps(steps, mu=mu if scheduler.config.get("use_dynamic_shifting") else None)
+        is_dynamic = scheduler.config.get("use_dynamic_shifting")
+        scheduler.set_timesteps(steps, mu=mu if is_dynamic else None)
         return list(scheduler.sigmas.tolist())
 
     def conditions(self, text: str, guidance: float) -> dict[str, Any]:
@@ -67,7 +68,7 @@ class StableDiffusion3(Adapter):
 
     @torch.no_grad()
     def prompt(self, text: str = "") -> Words:
-        """What a text stands for."""
+        """Encode a text as a condition."""
         words, _, pooled, _ = self.pipeline.encode_prompt(text, None, None, do_classifier_free_guidance=False)
         return Words(words, pooled)
 

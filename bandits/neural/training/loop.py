@@ -55,11 +55,11 @@ def train(
     """Train a model: Adam, an average of the weights, a checkpoint every few seconds.
 
     Args:
-        recipe: What to train.
+        recipe: The model's recipe.
         settings: All settings of the recipe.
         seed: Seed of initial weights, order of data and noise.
-        data: What is learnt from.
-        device: Where to train.
+        data: The training data.
+        device: The torch device.
         checkpoint: File to go on from and to write to; the caller removes it.
         report: Called with a line at every checkpoint.
 

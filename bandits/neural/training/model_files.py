@@ -41,7 +41,7 @@ def read_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, str]]:
 
 
 def read_facts(path: Path) -> dict[str, Any]:
-    """What is known of a model.
+    """Read the metadata of a model.
 
     Raises:
         WeightsNotFound: The file is damaged or missing.
@@ -62,7 +62,7 @@ def digest_of(model: nn.Module) -> str:
 
 
 def damaged(path: Path, why: str) -> WeightsNotFound:
-    """What to say of a file that cannot be used."""
+    """Return the error for a file that cannot be used."""
     return WeightsNotFound(f"cannot use {path} ({why}): remove it, and it will be rebuilt")
 
 

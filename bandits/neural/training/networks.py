@@ -59,7 +59,7 @@ class Networks:
         return len(next(iter(self.weights.values())))
 
     def __call__(self, *inputs: Tensor) -> Any:
-        """What each network makes of its own inputs, (B, ...)."""
+        """Apply each network to its own inputs, (B, ...)."""
         return self.each(lambda net, *own: net(*own), *inputs)
 
     def each(self, function: Callable[..., Any], *inputs: Tensor | Mapping[str, Tensor]) -> Any:
@@ -88,10 +88,10 @@ class Networks:
     def copy(self) -> Networks:
         """Networks with the same weights, to be trained on from here. Weights that are not trained are shared."""
         other = copy(self)
-        other.weights = {
-            name: weight.detach().clone().requires_grad_() if weight.requires_grad else weight
-            for name, weight in self.weights.items()
-        }
+        other.weights = dict(self.weights)
+        for name, weight in self.weights.items():
+            if weight.requires_grad:
+                other.weights[name] = weight.detach().clone().requires_grad_()
         other.buffers = {name: buffer.clone() for name, buffer in self.buffers.items()}
         return other
 

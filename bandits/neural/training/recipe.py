@@ -61,7 +61,7 @@ class Recipe(Protocol):
 
     @property
     def name(self) -> str:
-        """What `Training.recipe` calls it."""
+        """The recipe's name, as in `Training.recipe`."""
 
     @property
     def settings(self) -> Mapping[str, Any]:
@@ -79,7 +79,7 @@ class Recipe(Protocol):
         """
 
     def data(self, settings: Mapping[str, Any], seed: int) -> Data:
-        """What is learnt from."""
+        """Return the training data."""
 
     def build(self, settings: Mapping[str, Any], data: Data) -> nn.Module:
         """The untrained model; its weights are drawn from torch's generator, which is seeded."""
@@ -88,7 +88,7 @@ class Recipe(Protocol):
         """Mean loss of a batch, which has the form of the data."""
 
     def finish(self, model: nn.Module, data: Data) -> None:
-        """What is done with the trained model, such as scaling its latents."""
+        """Post-process the trained model, for example by scaling its latents."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
         """Each measure of quality with the most that it may be, with the recipe's own settings."""

@@ -54,7 +54,7 @@ class Trained:
 
     @property
     def identity(self) -> str:
-        """How logs name it: ``recipe-key: digest``."""
+        """The model's name in logs: ``recipe-key: digest``."""
         return f"{self.facts['recipe']}-{self.key}: {self.facts['digest']}"
 
 
@@ -94,13 +94,13 @@ def obtain(
         recipe: How it is trained.
         seed: Seed of initial weights, order of data and noise.
         changes: Settings that differ from the recipe's.
-        device: Where to train, if need be.
+        device: The device for training, if the model is not in the cache.
         report: Called with a line on progress now and then.
 
     Raises:
         PlayError: The trained model does not pass a gate; it is not stored.
         NumericalError: The loss is no number.
-        WeightsNotFound: What the cache holds is damaged.
+        WeightsNotFound: The cached model is damaged.
         UsageError: The cache has no such model and cannot be written to.
     """
     entry = _Entry(recipe, seed, changes or {})
@@ -184,8 +184,8 @@ def kept_tensor(name: str, decided_by: Tensor, make: Callable[[], Tensor]) -> Te
     """A tensor that takes long to compute: from the cache, or computed now and stored there.
 
     Args:
-        name: What it is, and which model made it.
-        decided_by: What it was made of; its hash is part of the file's name.
+        name: The tensor's name, which includes the model that made it.
+        decided_by: The inputs of the computation; their hash is part of the file's name.
         make: Computes it.
     """
     digest = hashlib.sha256(decided_by.numpy().tobytes()).hexdigest()[:16]

@@ -26,7 +26,7 @@ class TrainingJob(Job):
     """Trains one model, or finds it in the cache.
 
     Attributes:
-        cell: What to train.
+        cell: The training's cell.
         device: "cuda" or "cpu".
         gpus: Share of a GPU that it takes.
     """
@@ -54,10 +54,11 @@ class TrainingJob(Job):
         """From the number of steps and the seconds of one, or a guess; nothing where the model is in the cache."""
         training = self.cell.training
         steps = changed(training.recipe, training.settings)["steps"]
-        return Estimate(seconds=1e-3 if self.is_cached() else (step_s or _STEP_S) * steps, rows=60, measured=False)
+        seconds = 1e-3 if self.is_cached() else (step_s or _STEP_S) * steps
+        return Estimate(seconds=seconds, rows=60, measured=False)
 
     def seconds_per_step(self) -> float:
-        """How long its training took, which is now unless the model is in the cache."""
+        """Return the seconds per step of the model's training. It is trained now, unless it is in the cache."""
         from .trained import trained
 
         training = self.cell.training
@@ -108,7 +109,7 @@ class TrainingJob(Job):
             self._news_file.write_text(line, encoding="utf-8")
 
     def progress_note(self, since: float) -> str | None:
-        """How far the training is, if a process on this machine runs it."""
+        """Describe the progress of the training, if a process on this machine runs it."""
         try:
             fresh = self._news_file.stat().st_mtime >= since
             return self._news_file.read_text(encoding="utf-8") if fresh else None
