@@ -91,7 +91,7 @@ class DamagedPart(RunFolderError):
     Args:
         place: Run folder.
         path: File in the run folder.
-        reason: What is wrong.
+        reason: The kind of damage.
     """
 
     def __init__(self, place: str, path: str, reason: str) -> None:
@@ -138,7 +138,11 @@ def in_one_line(error: BaseException, limit: int = 300) -> str:
         plain = re.split(r"\n\s*(?:During:|File \"|There are \d+ cand)", plain.replace(_PREAMBLE, ""), maxsplit=1)[0]
     text = " | ".join(line.strip() for line in plain.splitlines() if line.strip())
     name = type(error).__name__
-    return f"{name}: {text if len(text) <= limit else text[:limit] + ' ...'}" if text else name
+    if not text:
+        return name
+    if len(text) > limit:
+        text = text[:limit] + " ..."
+    return f"{name}: {text}"
 
 
 def with_location(error: BaseException) -> str:
@@ -189,7 +193,9 @@ def _raised_at(error: BaseException) -> tuple[str, int, str] | None:
         if not _ENGINE.match(frame.f_globals.get("__name__", ""))
     ]
     own = [location for location in theirs if not is_library(location[0])]
-    return own[-1] if own else theirs[0] if theirs else None
+    if own:
+        return own[-1]
+    return theirs[0] if theirs else None
 
 
 def is_library(file: str) -> bool:
@@ -225,13 +231,18 @@ def _start_of(pieces: list[str], opening: str) -> str:
     text = "".join(pieces)
     if len(text) <= _MOST_OF_NUMBERS:
         return text
-    is_gap = (lambda piece: piece[0] == ",") if any(piece[0] == "," for piece in pieces) else str.isspace  # as NumPy
+    has_commas = any(piece[0] == "," for piece in pieces)  # NumPy separates by spaces alone
+
+    def is_gap(piece: str) -> bool:
+        return piece[0] == "," if has_commas else piece.isspace()
+
     items = ["".join(item).strip() for gap, item in groupby(pieces, is_gap) if not gap]
     numeric = all(_NUMBER.fullmatch(item) or item.startswith(("[", "(", "array(")) for item in items)
     kept = 1 + sum(length <= _KEPT for length in accumulate(len(item) + 2 for item in items))
     if len(items) <= kept + 1 or not (numeric or (opening != "(" and len(text) > _MOST_OF_NAMES)):
         return text
-    rest = "..." if any(item.startswith("...") for item in items) else f"... {len(items) - kept} more"
+    already_cut = any(item.startswith("...") for item in items)  # then the number of the rest is unknown
+    rest = "..." if already_cut else f"... {len(items) - kept} more"
     return ", ".join([*items[:kept], rest])
 
 
@@ -250,10 +261,16 @@ def nearest(name: str, known: Iterable[str]) -> str | None:
     ranked = []
     letters = "".join(typed)
     for each in known:
-        words = _words(each if "(" in name else each.partition("(")[0])
+        compared = each if "(" in name else each.partition("(")[0]  # parameters count only if some were typed
+        words = _words(compared)
         theirs = "".join(words)
         length = min(max(len(letters), len(theirs)), len(each.rpartition(".")[2]))  # without "environment."
-        allowed = 2 if length >= 8 else 1 if length >= 3 or set(letters) == set(theirs) else 0
+        if length >= 8:
+            allowed = 2
+        elif length >= 3 or set(letters) == set(theirs):
+            allowed = 1
+        else:
+            allowed = 0
         if letters == theirs or (len(letters) > 2 and theirs.startswith(letters)):
             ranked.append((0, len(theirs), each))
         elif abs(len(letters) - len(theirs)) <= allowed and (slips := _slips(letters, theirs)) <= allowed:

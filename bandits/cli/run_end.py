@@ -38,7 +38,7 @@ def conclude(
         display: Whether to write a report, and whether to print JSON.
         remedy: The command that continues a run that has not ended well; by default, `bandits resume`.
         more: Further keys of the JSON.
-        figures: Those that the experiment declares: see `Experiment`.
+        figures: The figures that the experiment declares: see `Experiment`.
     """
     facts = RunFolder.open(finished.place).facts()
     is_search = "tuned" in facts
@@ -62,7 +62,10 @@ def conclude(
 
         drawn = save_declared(finished.place, figures)
     if display.as_json:
-        print_json(_facts(finished) | ({"figures": drawn} if drawn else {}) | dict(more or {}))
+        summary = _facts(finished)
+        if drawn:
+            summary["figures"] = drawn
+        print_json(summary | dict(more or {}))
     elif is_search and not finished.interrupted:
         say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
     elif not finished.interrupted:
@@ -82,17 +85,24 @@ def conclude(
         for file in drawn:
             say(f"figure  {file}")
     if finished.failures:
-        undone = {failure.cell for failure in finished.failures} | {*finished.waiting}
-        cells = undone | {cell.key for cell in finished.cells}
-        complete = f"{len(cells - undone)} of {len(cells)} cells {'had no error' if is_search else 'are complete'}"
-        waiting = f", {len(finished.waiting)} wait for what failed." if finished.waiting else "."
-        remark(f"{len(finished.failures)} task(s) failed; {complete}{waiting} Fix the cause, then run: {remedy}")
-        for failure in finished.failures:
-            remark(f"  {failure}")
+        _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
         raise typer.Exit(130)
     if finished.interrupted or finished.failures:
         raise typer.Exit(1)
+
+
+def _print_failures(finished: Run, remedy: str, *, is_search: bool) -> None:
+    """Count the cells that ended well, give the command that continues the run, and list the failures."""
+    undone = {failure.cell for failure in finished.failures} | {*finished.waiting}
+    cells = undone | {cell.key for cell in finished.cells}
+    state = "had no error" if is_search else "are complete"  # a search stops some trials early
+    tally = f"{len(cells - undone)} of {len(cells)} cells {state}"
+    if finished.waiting:
+        tally += f", {len(finished.waiting)} wait for what failed"
+    remark(f"{len(finished.failures)} task(s) failed; {tally}. Fix the cause, then run: {remedy}")
+    for failure in finished.failures:
+        remark(f"  {failure}")
 
 
 def _print_search(path: str) -> None:

@@ -109,7 +109,10 @@ def run(
     from .run_end import conclude, say_left_out
 
     settings = execution.settings()
-    found, left = from_options(changes) if experiment is None else (find_experiment(experiment), changes)
+    if experiment is None:
+        found, left = from_options(changes)
+    else:
+        found, left = find_experiment(experiment), changes
     declared, remarks = with_changes(found, left, settings)
     for line in remarks:
         remark(line)
@@ -140,7 +143,7 @@ def run(
 
 
 def _say_costs(declared: Declaration, settings: Settings, batch: int | None, display: Display) -> None:
-    """What a run would cost."""
+    """Print the predicted time and size of a run."""
     from ..runs.costs import predict
 
     costs = predict(declared, settings, display.progress(declared), batch)
@@ -148,7 +151,9 @@ def _say_costs(declared: Declaration, settings: Settings, batch: int | None, dis
         print_json(asdict(costs))
         return
     extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
-    say(extent if declared.horizon is None else f"{extent}, {count(declared.horizon, 'round')} each")
+    if declared.horizon is not None:
+        extent += f", {count(declared.horizon, 'round')} each"
+    say(extent)
     say(f"core time   {duration(costs.core_seconds)}")
     say(f"wall time   {duration(costs.wall_s)} on {count(costs.workers, 'core')}")
     say(f"log         {file_size(costs.log_bytes)} in {count(costs.tasks, 'file')}")
@@ -208,7 +213,7 @@ def resume(
 
 
 def _part(text: str) -> tuple[int, int]:
-    """3/10 as two numbers."""
+    """Parse a part such as 3/10."""
     k, _, n = text.partition("/")
     if not (k.strip().isdecimal() and n.strip().isdecimal() and 1 <= int(k) <= int(n)):
         raise BadParameter(f"--part is the number of a part and how many there are, such as 3/10, got '{text}'")

@@ -40,6 +40,11 @@ class Continued(NamedTuple):
 def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Continued:
     """Compare the cells of a run with those that its declaration comes to here.
 
+    Args:
+        folder: The run folder.
+        facts: The entries of its run.json.
+        plan: The plan of its declaration, made by this version.
+
     Raises:
         RunFolderError: They differ, and cells.parquet, which would say in what, is lost. Or nothing can be played.
     """
@@ -71,10 +76,20 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
 def changed(
     folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], progress: Progress, apart: IsolatedCall
 ) -> dict[str, tuple[str, str]]:
-    """Play finished replications of half-finished cells again; like `Continued.others`, those that come out otherwise.
+    """Find the half-finished cells that no longer reproduce their finished replications, by replaying some.
 
     Where the code is the same, code that is not the package's may still read a file that has changed. To see that, one
     cell of each such agent, environment or trial plays two replications.
+
+    Args:
+        folder: The run folder.
+        facts: The entries of its run.json.
+        jobs: The jobs of its cells.
+        progress: Is told of a longer replay.
+        apart: Runs user code in another process.
+
+    Returns:
+        Label and reason of each such cell, by key, like `Continued.others`.
 
     Raises:
         DamagedPart: A part that is needed to tell is damaged.
@@ -88,10 +103,12 @@ def changed(
             return {}
     if begun:
         progress.say("replaying some finished replications to check that the code gives the same results")
-    remedy = f"resume it with {begun_by(facts)}, or " if facts["versions"].get("bandits") != __version__ else ""
+    remedy = "start a new run"
+    if facts["versions"].get("bandits") != __version__:
+        remedy = f"resume it with {begun_by(facts)}, or {remedy}"
     why = (
         "it does not reproduce its finished replications, because its code, or a file that it reads, has changed since "
-        f"{folder.place} was written: {remedy}start a new run"
+        f"{folder.place} was written: {remedy}"
     )
     return {job.key: (job.label, why) for job in begun if not _plays_alike(folder, job, parts[job.key], apart)}
 
@@ -101,11 +118,20 @@ def check_sample(
 ) -> None:
     """If the code may have changed, replay some finished cells that stand for all, as the trials of a search do.
 
+    Args:
+        folder: The run folder.
+        facts: The entries of its run.json.
+        jobs: The jobs of the cells to replay.
+        settings: The time limit of a replay.
+        progress: Is told of each replay.
+
     Raises:
         RunFolderError: One gives other results.
     """
+    if plays_on(facts):
+        return
     with IsolatedCall(settings.task_timeout, progress) as apart:
-        for job in () if plays_on(facts) else jobs:
+        for job in jobs:
             progress.say(f"replaying {job.label} to check that the code gives the same results")
             if not _plays_alike(folder, job, folder.parts(job.key), apart, beside=0):
                 raise RunFolderError(
@@ -134,7 +160,13 @@ def _plays_alike(folder: RunFolder, job: Job, parts: Sequence[Part], apart: Isol
 
 
 def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
-    """A failure for each cell that cannot go on and is not complete."""
+    """A failure for each cell that cannot go on and is not complete.
+
+    Args:
+        folder: The run folder.
+        others: Label and reason of the cells that cannot go on, by key.
+        replications: Replications of a complete cell.
+    """
     failures = []
     for key, (label, why) in others.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):

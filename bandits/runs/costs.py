@@ -39,7 +39,7 @@ class Costs:
 
     Attributes:
         cells: Number of cells.
-        measured: How many of them were played for a moment.
+        measured: Number of those that were played for a moment.
         replications: Replications of all cells together.
         core_seconds: Time of one core for all, with the start of the program.
         wall_s: Time on ``workers`` cores.
@@ -69,6 +69,12 @@ def predict(
     Of a neural experiment, real batches are run. Models that these need are trained and stay in the cache, so their
     training is not part of the costs.
 
+    Args:
+        experiment: The experiment.
+        settings: Backend and workers of the run.
+        progress: Is told of each measured cell; by default nothing is shown.
+        batch: Replications per batch.
+
     Raises:
         UsageError: The experiment or a setting is invalid.
         PlayError: An agent, environment or trial fails while it is profiled.
@@ -77,9 +83,11 @@ def predict(
 
     settings = settings or Settings()
     progress = progress or SilentProgress()
+    neural = experiment.horizon is None
+    measure = measure_trials if neural else _measure
     with IsolatedCall(settings.task_timeout, progress) as apart:
         jobs = experiment.jobs(planned(experiment, apart).cells, settings, batch)
-        estimates, measured = (measure_trials if experiment.horizon is None else _measure)(jobs, apart, progress)
+        estimates, measured = measure(jobs, apart, progress)
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
     serial = choose_backend(settings, seconds) == "serial"
@@ -89,13 +97,14 @@ def predict(
     warm_ups = [estimate.warm_up for estimate in measured]  # in each process that plays the environment or trial
     seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(getattr(experiment, "environments", jobs[:1]))))
     longest += max(warm_ups)
-    start = START_S + (TORCH_S if experiment.horizon is None else 0.0)
+    start = START_S + TORCH_S if neural else START_S
+    playing_s = seconds if serial else _wall(seconds, longest, workers)
     return Costs(
         cells=len(jobs),
         measured=len(measured),
         replications=sum(len(share) for _, share, _ in work),
         core_seconds=start + seconds,
-        wall_s=start + (seconds if serial else _wall(seconds, longest, workers)),
+        wall_s=start + playing_s,
         workers=workers,
         tasks=tasks,
         log_bytes=tasks * FILE_BYTES + round(sum(len(share) * estimate.size for _, share, estimate in work)),
@@ -103,7 +112,7 @@ def predict(
 
 
 def _measure(jobs: Sequence[Any], apart: IsolatedCall, progress: Progress) -> tuple[list[Estimate], list[Estimate]]:
-    """Play some rounds of simulations: what each job costs, and the estimates that were measured."""
+    """Play some rounds of simulations. Return an estimate for each job, and those of them that were measured."""
     groups = grouped(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
     chosen = _to_measure(groups, len(jobs))
     patience = min(1.0, PATIENCE_S / len(chosen))
@@ -118,18 +127,25 @@ def _measure(jobs: Sequence[Any], apart: IsolatedCall, progress: Progress) -> tu
 
 
 def _tasks(work: Sequence[tuple[Job, range, Estimate]], left: float, workers: int) -> tuple[int, float]:
-    """Into how many tasks the scheduler cuts work of so many seconds, and the seconds of the longest."""
+    """Cut the work as the scheduler would. Return the number of tasks, and the seconds of the longest.
+
+    Args:
+        work: Each job, with the replications to play and their estimate.
+        left: Core seconds of all of it.
+        workers: Processes that play.
+    """
     tasks, longest = 0, 0.0
     for job, share, estimate in work:
         seconds = len(share) * estimate.seconds
         if not estimate.measured:  # the run has only a guess, until it has timed a first batch
-            tasks = tasks + 1
+            tasks += 1
             longest = max(longest, len(share[: estimate.grain]) * estimate.seconds)
             share = share[estimate.grain :]
         target = task_seconds(left - seconds / 2, workers)
-        for task in cut(job, share.start, len(share), estimate, target) if share else ():
-            tasks = tasks + 1
-            longest = max(longest, estimate.once + task.count * estimate.seconds)
+        if share:
+            for task in cut(job, share.start, len(share), estimate, target):
+                tasks += 1
+                longest = max(longest, estimate.once + task.count * estimate.seconds)
         left -= estimate.once + seconds
     return tasks, longest
 
@@ -150,13 +166,18 @@ def _to_measure(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
 
 
 def _mean(estimates: Sequence[Estimate]) -> Estimate:
-    """What cells cost that were not measured, from others of their group."""
+    """Average the measured estimates of a group, for its cells that were not measured."""
     seconds, once, size = (fmean(getattr(each, name) for each in estimates) for name in ("seconds", "once", "size"))
     return replace(estimates[0], seconds=seconds, once=once, size=size)
 
 
 def check_room(cells: Sequence[object], settings: Settings, out: str | Path | None) -> None:
     """Refuse a run whose log would need twice the room that there is on this machine's disk.
+
+    Args:
+        cells: The cells of the run.
+        settings: The part of their replications to play.
+        out: Run folder or URI; None for one in ``results``.
 
     Raises:
         UsageError: It would.

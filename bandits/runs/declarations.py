@@ -32,7 +32,7 @@ class Planned:
     Attributes:
         cells: Its cells.
         left_out: Pairs that an agent declines.
-        table: What cells.parquet says of the cells.
+        table: The content of cells.parquet.
     """
 
     cells: Sequence[AnyCell]
@@ -44,8 +44,13 @@ def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = Fal
     """Plan an experiment, which constructs its agents and environments.
 
     An agent whose constructor ends or blocks its process is planned all the same: it costs its own cells only, which
-    fail as they are played. If ``lenient``, what else is wrong costs its own cells, too: they are left out. So many
-    ``workers`` will share this machine's memory.
+    fail as they are played.
+
+    Args:
+        experiment: The experiment.
+        apart: Runs user code in another process.
+        lenient: Whether other errors cost only their own cells, too, which are then left out.
+        workers: Processes that will share this machine's memory.
 
     Raises:
         UsageError: It cannot be run.
@@ -57,7 +62,7 @@ def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = Fal
     except PlayError:
         agents = getattr(experiment, "agents", ())
         broken = [spec.full_label for spec in agents if _breaks(experiment.replace(agents=[spec]), apart)]
-        if len(broken) == len(agents):
+        if len(broken) == len(agents):  # then the environment is to blame, or nothing is left to play
             raise
         cells, left_out, description = apart(what, _plan, experiment, lenient, workers, broken)
     return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
@@ -75,7 +80,11 @@ def _breaks(experiment: Declaration, apart: IsolatedCall) -> bool:
 
 
 def _plan(experiment: Any, lenient: bool = False, workers: int = 1, unbuilt: Sequence[str] = ()) -> tuple[Any, ...]:
-    cells, left_out = experiment.plan(*([unbuilt] if unbuilt else []), lenient=lenient, workers=workers)
+    """Plan and describe in one call, for the other process. ``unbuilt`` names the agents that are not to be built."""
+    if unbuilt:  # neural experiments have no such argument
+        cells, left_out = experiment.plan(unbuilt, lenient=lenient, workers=workers)
+    else:
+        cells, left_out = experiment.plan(lenient=lenient, workers=workers)
     return cells, left_out, experiment.describe(cells)
 
 
@@ -130,8 +139,9 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
 def begun_by(facts: Mapping[str, Any]) -> str:
     """The version that began a run; its commit, too, if that alone tells it from this one."""
     version = facts["versions"].get("bandits", "of the time")
-    commit = f", commit {facts['commit']}" if version == __version__ and facts.get("commit") else ""
-    return f"bandits {version}{commit}"
+    if version == __version__ and facts.get("commit"):
+        return f"bandits {version}, commit {facts['commit']}"
+    return f"bandits {version}"
 
 
 def _in_stored_versions(experiment: Any, folder: RunFolder) -> Declaration:
@@ -158,7 +168,7 @@ def _in_stored_versions(experiment: Any, folder: RunFolder) -> Declaration:
 
 
 def _versions(spec: Spec) -> list[Spec]:
-    """The specification, and what it may have meant in earlier releases."""
+    """Return the specification, followed by a copy for each former version that its class can still play."""
     entry = find(spec.kind, spec.name) if spec.version is None else None
     return [spec, *(replace(spec, version=version) for version in former_versions(entry and entry.target))]
 

@@ -83,7 +83,7 @@ def simulate(
 
 
 def play_here(experiment: Experiment) -> Log:
-    """Play an experiment in this process."""
+    """Play the cells of an experiment one after another in this process, and return the log in memory."""
     cells, left_out = experiment.plan()
     if (rows := sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)) > MOST_ROWS:
         raise BadParameter(

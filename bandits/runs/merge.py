@@ -34,7 +34,7 @@ class Merged(NamedTuple):
         place: The new run folder.
         cells: Keys of its cells.
         replications: Finished replications of all cells together.
-        missing: Those that no part has.
+        missing: Number of replications that no part has.
     """
 
     place: str
@@ -70,7 +70,8 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     rows = [_row(recorded[cell.cell], cell, sizes) | {"replications": replications, "seed": seed} for cell in cells]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
     facts = _facts(list(runs.values()), {source.cell: key for source, key in sources.items()})
-    facts["experiment"] |= {"replications": replications, "seed": seed if len(sizes) > 1 else int(seed)}
+    declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
+    facts["experiment"] |= {"replications": replications, "seed": declared_seed}
     table = pa.Table.from_pylist(rows, tables[0].schema)
     whole = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
     with whole.locked():
@@ -79,7 +80,8 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
         gaps = {row["cell"]: missing_ranges(replications, whole.parts(row["cell"])) for row in rows}
         missing = sum(count for ranges in gaps.values() for _, count in ranges)
         failures = [failure for failure in facts["failures"] if gaps.get(failure["cell"])]
-        whole.write_facts(facts | {"status": "part" if missing else "complete", "failures": failures})
+        status = "part" if missing else "complete"
+        whole.write_facts(facts | {"status": status, "failures": failures})
     return Merged(whole.place, list(gaps), len(rows) * replications - missing, missing)
 
 
@@ -123,7 +125,7 @@ def _check(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
 
 
 def _settings(facts: Mapping[str, Any]) -> dict[str, Any]:
-    """What all runs must have in common."""
+    """Return the entries of run.json that all runs must have in common."""
     declared = {name: value for name, value in facts["experiment"].items() if name not in _MAY_DIFFER}
     return declared | {"streams": facts["streams"]}
 
@@ -166,7 +168,7 @@ def _row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int]) -> dict[
 
 
 def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
-    """What run.json says of all runs together."""
+    """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to those of the whole."""
     together = facts_together(runs, finished=False)
     declared = {name: union(facts["experiment"][name] for facts in runs) for name in ("environments", "agents")}
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
@@ -180,13 +182,21 @@ def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> 
 
 
 def _copy(folders: Iterable[RunFolder], key: str, whole: RunFolder, merged_key: str, offset: int) -> None:
-    """Copy the log of a cell from the folders that have some of it, with ``offset`` added to its replications."""
+    """Copy the log of a cell into the merged run.
+
+    Args:
+        folders: The runs, each of which may have some of it.
+        key: Key of the cell in these.
+        whole: The merged run.
+        merged_key: Key of the cell there.
+        offset: Added to the numbers of its replications.
+    """
     parts = [(part, folder) for folder in folders for part in folder.parts(key)]
     source = {part.path: folder for part, folder in parts}
     for part in without_overlaps(part for part, _ in parts):
         folder = source[part.path]
         if merged_key == key and part.first == part.file_first:
-            data = folder.read(part.path)
+            data = folder.read(part.path)  # the file names its cell and replications, which stay the same
         else:
             rows = folder.read_part(part)
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))

@@ -11,7 +11,7 @@ from importlib import import_module
 from ..text.html import html
 from ..text.wording import one_line
 
-SOON_S = 0.5  # who waits for less needs no bar
+SOON_S = 0.5  # a shorter wait needs no bar
 PAUSE_S = 0.1
 
 Show = Callable[[float, str], None]  # takes the share that is done, and the label of what is played
@@ -22,13 +22,14 @@ def progress_line() -> Iterator[Show]:
     """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end."""
     in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
     visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
+    open_bar = _in_notebook if in_notebook else _on_terminal
     due = time.monotonic() + SOON_S
     bar = None
 
     def show(share: float, label: str) -> None:
         nonlocal due, bar
         if visible and time.monotonic() > due:
-            bar = bar or at_end.enter_context(_in_notebook() if in_notebook else _on_terminal())
+            bar = bar or at_end.enter_context(open_bar())
             bar(share, label)
             due = time.monotonic() + PAUSE_S
 

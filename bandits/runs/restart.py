@@ -18,6 +18,11 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
     """Whether this is a part, or a job that SLURM has requeued, and ``out`` holds the very run that it would start.
 
     Declaration, part and code must be the same: old results must not pass for those of an edited study.
+
+    Args:
+        experiment: The experiment that is about to start.
+        out: Its run folder.
+        settings: The part to play, if any.
     """
     if settings.part is None and os.environ.get("SLURM_RESTART_COUNT", "0") == "0":
         return False

@@ -74,7 +74,7 @@ def start(
     A part (see `Settings`), or a job that SLURM has requeued, resumes the folder if it holds the very same run.
 
     Args:
-        experiment: What to run.
+        experiment: The experiment to run.
         out: Run folder or URI; by default ``results/<name>-<UTC time>``.
         settings: Backend and workers.
         progress: Shows progress; by default, bars on a terminal and nothing elsewhere.
@@ -99,7 +99,18 @@ def start(
 def create(
     experiment: Declaration, out: str | Path | None, settings: Settings, progress: Progress, **more: Any
 ) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell]]:
-    """Check an experiment and make its run folder. Return that, its facts with ``more`` among them, and the cells."""
+    """Check an experiment and make its run folder.
+
+    Args:
+        experiment: The experiment.
+        out: Run folder or URI; None for a new one in ``results``.
+        settings: Workers, whose memory is checked, and the part to play.
+        progress: Is told of the pairs that are left out.
+        more: Further entries of run.json.
+
+    Returns:
+        The folder, the entries of its run.json, and the cells.
+    """
     with IsolatedCall(settings.task_timeout, progress) as apart:
         plan = planned(experiment, apart, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
@@ -184,8 +195,14 @@ def extend(
 ) -> Run:
     """Go on with a run of this process: play more replications of some of its cells.
 
-    ``replications`` has their new totals, by key; the other arguments are those of `start`. What failed before still
-    counts as failed, and the time as spent.
+    Earlier failures still count as failures, and the time as spent.
+
+    Args:
+        run: The result of `start`, `resume` or `extend`.
+        replications: New totals, by the key of the cell.
+        settings: Backend and workers.
+        progress: As for `start`.
+        batch: Replications per batch.
     """
     settings = settings or Settings()
     progress = progress or bars_on_terminal()
@@ -206,14 +223,22 @@ def note_resumed(facts: dict[str, Any]) -> None:
 
 
 def follow(source: JobSource, folder: RunFolder, facts: dict[str, Any], settings: Settings, progress: Progress) -> Run:
-    """Run the jobs of a source in a locked folder. The source keeps ``facts`` and cells.parquet up to date."""
+    """Run the jobs of a source in a locked folder. The source keeps ``facts`` and cells.parquet up to date.
+
+    Args:
+        source: Returns new jobs after each result, as a search does.
+        folder: The run folder, locked.
+        facts: The entries of its run.json.
+        settings: Backend and workers.
+        progress: Shows progress.
+    """
     stop_workers_here()
     return _Writer(folder, facts, read_declaration(facts["experiment"]), settings, progress, None, source).play([])
 
 
 @dataclass(frozen=True)
 class _Writer:
-    """Plays what a run folder lacks, and keeps its run.json true: ``facts`` is what that is to say."""
+    """Plays the missing replications of a run folder, and keeps its run.json, the ``facts``, up to date."""
 
     folder: RunFolder
     facts: dict[str, Any]
@@ -240,13 +265,13 @@ class _Writer:
                     folder.write_facts(facts)
             return Run(folder.place, cells, [], False, 0.0)
         with folder.locked() as alone:
-            if alone:
+            if alone:  # otherwise another writer may still be at work on them
                 folder.remove_unfinished()
             for part, why in unfit:
                 self.progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
             jobs = self.experiment.jobs(cells, self.settings, None)
             stuck += lacking(folder, changed(folder, facts, jobs, self.progress, apart), replications)
-            apart.end()
+            apart.end()  # its memory is needed for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in stuck}]
             if stuck and not any(map(self._lacks, cells)):
                 raise RunFolderError(f"{folder.place} cannot be resumed: {stuck[0]}")
@@ -258,7 +283,13 @@ class _Writer:
             return self.play(cells, stuck)
 
     def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
-        """Play what the cells lack, and say in run.json how it ended. The folder must be locked."""
+        """Play the missing replications, and record in run.json how that ended. The folder must be locked.
+
+        Args:
+            cells: Cells to complete.
+            failed_before: Failures to report along with the new ones.
+            spent_s: Seconds that count towards the wall time already.
+        """
         folder = self.folder
         facts = self.facts
         begun = time.monotonic() - spent_s
@@ -302,8 +333,15 @@ class _Writer:
         )
 
     def _note_the_end(self, outcome: Outcome, begun: float) -> None:
+        """Put the outcome into the facts; ``begun`` is the monotonic time of the start."""
+        if outcome.interrupted:
+            status = "interrupted"
+        elif outcome.failures:
+            status = "failed"
+        else:
+            status = self._final_status
         self.facts.update(
-            status="interrupted" if outcome.interrupted else "failed" if outcome.failures else self._final_status,
+            status=status,
             failures=[asdict(failure) for failure in outcome.failures],
             backend=outcome.backend,
             code=code_states(self.facts),  # a worker that began late plays what somebody has edited meanwhile
@@ -319,7 +357,7 @@ class _Writer:
         return "part" if "part" in self.facts else "complete"
 
     def _check_all_there(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
-        """A run is complete by what lies on the disk, not by what was written to it."""
+        """Raise `StoreError` if parts that were written have since been removed from the disk."""
         undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
         for cell in cells:
             if cell.key not in undone and self._lacks(cell):

@@ -21,7 +21,7 @@ def measure_trials(
     """Run a batch of each variant, on one of its tasks, after training the models that it needs.
 
     Returns:
-        What each job would cost after that, and the estimates that were measured.
+        An estimate for each job after that training, and those of them that were measured.
 
     Raises:
         BadParameter: That would be more than half of the run, or only the cluster has a GPU.
@@ -39,7 +39,8 @@ def measure_trials(
             "start it without --dry-run, and its progress shows the time that is left"
         )
     estimates = _train(trainings, {key for job in chosen for key in job.requires}, apart, progress)
-    measured, loaded = list[Estimate](), set[str]()
+    measured: list[Estimate] = []
+    loaded: set[str] = set()  # families whose models are in memory
     for job, group in zip(chosen, groups, strict=True):
         try:
             measured.append(apart(f"measuring {job.label}", job.rehearse, job.family not in loaded))
@@ -62,9 +63,10 @@ def _variant(job: TrialJob) -> Hashable:
 def _train(
     jobs: Sequence[TrainingJob], needed: set[str], apart: IsolatedCall, progress: Progress
 ) -> dict[str, Estimate]:
-    """Train what is needed. Other models that the cache lacks take as long for a step as those of their recipe did."""
+    """Train the needed models, and estimate the others from the seconds that a step of their recipe took."""
     for job in reversed(jobs):  # each stands after those that it needs
-        needed = needed | set(job.requires if job.key in needed else ())
+        if job.key in needed:
+            needed = needed | set(job.requires)
     estimates: dict[str, Estimate] = {}
     per_step: dict[str, float] = {}
     for job in sorted(jobs, key=lambda job: job.key not in needed):

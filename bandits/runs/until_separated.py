@@ -47,7 +47,7 @@ class StoppingRule:
         most: No look beyond this many; may be raised later.
         alpha: Bound on the probability of any wrong claim, over all pairs, environments and looks.
         margin: Smaller differences of means count as equal; 0 to continue until pairs differ.
-        column: What is compared, at the horizon: "regret", or "samples" in best-arm identification.
+        column: The column that is compared, at the horizon: "regret", or "samples" in best-arm identification.
     """
 
     first: int
@@ -70,8 +70,11 @@ class StoppingRule:
     def of(cls, replications: int, most: int | None, alpha: float | None, margin: float | None) -> StoppingRule:
         """The rule for an experiment of so many replications; None stands for the default."""
         first = max(replications, LEAST_REPLICATIONS)
-        alpha = cls.alpha if alpha is None else alpha
-        return cls(first, first * GROWTH if most is None else most, alpha, margin or 0.0)
+        if most is None:
+            most = first * GROWTH
+        if alpha is None:
+            alpha = cls.alpha
+        return cls(first, most, alpha, margin or 0.0)
 
 
 def start_until_separated(
@@ -130,11 +133,14 @@ def continue_until_separated(
                     f"{place} was started with --{name} {getattr(rule, name):g}: changing it after a look would "
                     "invalidate the error guarantee. Leave the option out, or start a new run"
                 )
-        rule = rule if most is None else replace(rule, most=most)
+        if most is not None:
+            rule = replace(rule, most=most)
+        looks = known["looks"]
     else:
+        looks = []
         rule = _fitted(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
-    _record(run.place, rule, known["looks"] if known else [])
+    _record(run.place, rule, looks)
     return _go_on(run, rule, settings, progress, batch, begun)
 
 
@@ -146,9 +152,19 @@ def _go_on(
     batch: int | None,
     begun: float,
 ) -> Run:
+    """Make the remaining looks of a run, and play the replications that each needs.
+
+    Args:
+        run: The run so far.
+        rule: Its stopping rule.
+        settings: Backend and workers.
+        progress: Returns a new progress display.
+        batch: Replications per batch.
+        begun: Monotonic time from which the wall time counts.
+    """
     made = RunFolder.open(run.place).facts()["sequential"]["looks"]
     for n in looks_up_to(rule.first, max([rule.most, *made])):
-        if n in made[:-1]:
+        if n in made[:-1]:  # the last recorded look is judged again: it may have settled everything
             continue
         if n not in made:
             if not (run.failures or run.interrupted) and n > max(cell.replications for cell in run.cells):
@@ -168,10 +184,15 @@ def _go_on(
 
 
 def _line(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts: Sequence[Verdict]) -> str:
+    """Summarise the look at n replications: how many pairs are settled, and the first of the others."""
     settled = sum(verdict.state != "open" for verdict in verdicts)
     left = [f"{a.agent} and {b.agent}" for (a, b), v in zip(pairs, verdicts, strict=True) if v.state == "open"]
-    more = f"; open: {', '.join(left[:3])}{f' and {len(left) - 3} more' if len(left) > 3 else ''}" if left else ""
-    return f"look at {count(n, 'replication')}: {settled} of {count(len(verdicts), 'pair')} settled{more}"
+    line = f"look at {count(n, 'replication')}: {settled} of {count(len(verdicts), 'pair')} settled"
+    if left:
+        line += f"; open: {', '.join(left[:3])}"
+    if len(left) > 3:
+        line += f" and {len(left) - 3} more"
+    return line
 
 
 def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
@@ -190,7 +211,8 @@ def _fitted(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
             )
     if max(Counter(spec.full_label for spec in environments).values()) < 2:
         raise BadParameter("--until-separated compares agents, but no environment has two of them: add an agent")
-    return replace(rule, column="samples" if all(spec.gives_answers for spec in experiment.agents) else "regret")
+    all_stop = all(spec.gives_answers for spec in experiment.agents)
+    return replace(rule, column="samples" if all_stop else "regret")
 
 
 def _record(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:

@@ -75,7 +75,6 @@ def verify(
     findings = []
     settings = settings or Settings()
     other_version = facts["versions"].get("bandits") != __version__
-    hint = f"{begun_by(facts)} started the run: the code may have changed since then" if other_version else ""
     with IsolatedCall(settings.task_timeout) as apart:
         plan = planned(experiment, apart, lenient=True)
         cells, others, _, _ = continued(folder, facts, plan)
@@ -83,21 +82,33 @@ def verify(
         for key, (label, why) in others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])
-        # paths that have moved are among the parameters
-        misdescribed = contradictions(folder.cells(), plan.table, same_code=plays_on(facts)) if not moved else {}
+        misdescribed = {}
+        if not moved:  # paths are among the parameters, so new ones would look like damage
+            misdescribed = contradictions(folder.cells(), plan.table, same_code=plays_on(facts))
         for cell in cells:
             unfit = {part.path: f"{part.path} {why}" for part, why in folder.unfit(cell.key)}
             damage = [*misdescribed.get(cell.key, ()), *unfit.values()]
             parts = [part for part in folder.parts(cell.key) if part.path not in unfit]
             if cell.replays or damage:
                 finding = _play_again(folder, jobs[cell.key], parts, sample, apart)
-                findings.append(replace(finding, damage=damage, why=finding.why or (hint if finding.differing else "")))
+                why = finding.why
+                if finding.differing and other_version and not why:
+                    why = f"{begun_by(facts)} started the run: the code may have changed since then"
+                findings.append(replace(finding, damage=damage, why=why))
                 report(findings[-1])
     return findings
 
 
 def _play_again(folder: RunFolder, job: Job, parts: Sequence[Part], sample: int, apart: IsolatedCall) -> Finding:
-    """Play a sample of the replications that parts hold, and compare."""
+    """Replay a sample of a cell's finished replications, and compare them with the log.
+
+    Args:
+        folder: The run folder.
+        job: The cell's job.
+        parts: Its undamaged parts.
+        sample: Largest number of replications to replay.
+        apart: Runs user code in another process.
+    """
     present = [r for part in parts for r in range(part.first, part.last + 1, job.block)]
     chosen = _spread(present, sample) if job.cell.replays else []
     differing = []

@@ -28,12 +28,20 @@ POOL_SECONDS = 6.0  # predicted core seconds from which starting a pool pays
 
 
 def choose_backend(settings: Settings, seconds: float, isolated: bool = False) -> str:
-    """The name of the backend for so many core seconds of work, which must not run in this process if ``isolated``."""
+    """Return the name of the backend to use.
+
+    Args:
+        settings: The user's choice, which may be "auto".
+        seconds: Predicted core seconds of the work.
+        isolated: Whether the work must not run in this process.
+    """
     if settings.backend != "auto":
         return settings.backend
     if settings.ray_address is not None:
         return "ray"
-    return "pool" if isolated or (settings.worker_count > 1 and seconds > POOL_SECONDS) else "serial"
+    if isolated or (settings.worker_count > 1 and seconds > POOL_SECONDS):
+        return "pool"
+    return "serial"
 
 
 def run_tasks(
@@ -41,11 +49,11 @@ def run_tasks(
 ) -> Generator[tuple[str, Result]]:
     """Run the queue, and yield each result with the name of its backend. The caller settles it with the queue.
 
-    What begins in this process goes on in a pool once that pays for what is left.
+    A run that begins in this process moves to a pool once the remaining work pays for starting one.
 
     Args:
         queue: The work.
-        settings: What was asked for.
+        settings: Backend and number of workers.
         gpu_share: Share of a GPU that a task takes: on this machine there is at most one process for each share.
         isolated: Whether to run nothing in this process; "serial" then uses one worker.
         say: Gets the lines that a user should read meanwhile.
@@ -56,7 +64,7 @@ def run_tasks(
 
     def next_task(after: Task | None = None) -> Task | None:
         if name == "serial" and choose_backend(settings, queue.seconds, isolated) != "serial":
-            return None
+            return None  # ends the serial backend; the loop below starts the pool
         return queue.next(workers, after)
 
     while queue:
@@ -64,8 +72,7 @@ def run_tasks(
         workers = 1 if name == "serial" else settings.worker_count
         _log.info("%s backend, workers: %d", name, workers)
         if name != "serial":
-            predicted = "" if queue.guessed or not queue.seconds else f", about {duration(queue.seconds / workers)}"
-            say(f"{name} backend{predicted}")
+            say(_announcement(name, queue, workers))
         if name == "ray":
             results = RayBackend(workers, settings.ray_address, user_code(), say).run(next_task)
         elif name == "pool" or isolated:
@@ -80,6 +87,13 @@ def run_tasks(
             settings = replace(settings, backend="pool")
 
 
+def _announcement(backend: str, queue: TaskQueue, workers: int) -> str:
+    """Name the backend, with the predicted time on so many workers if the queue has measured its jobs."""
+    if queue.guessed or not queue.seconds:
+        return f"{backend} backend"
+    return f"{backend} backend, about {duration(queue.seconds / workers)}"
+
+
 def _in_pool(
     next_task: Callable[..., Task | None], vacant: list[str | None], code: UserCode, crew: IdleWorkers | None
 ) -> Generator[Result]:
@@ -88,8 +102,8 @@ def _in_pool(
     Args:
         next_task: The next task, or None if there is none for the moment. It may get the worker's last task.
         vacant: ``CUDA_VISIBLE_DEVICES`` of each worker that may start; None where it needs no GPU.
-        code: What each worker must know beyond the package.
-        crew: Where workers come from and go to; None to start and end them here.
+        code: User code that each worker must load.
+        crew: Idle workers to take from and give back to; None to start and end them here.
     """
     workers: list[Worker] = []
     with IdleWorkers() if crew is None else nullcontext(crew) as reserve:
@@ -119,7 +133,7 @@ def _in_pool(
 
 
 def _result_of(worker: Worker) -> Result:
-    """What became of a worker's task, which may have ended the process."""
+    """Receive the result of a worker's task; the death of the process becomes a failed result."""
     task = worker.work
     try:
         result: Result = worker.receive()

@@ -38,10 +38,16 @@ class Declaration(Protocol):
         """The cells, checked, and the pairs left out, as dataclasses that say why."""
 
     def describe(self, cells: Sequence[Any]) -> tuple[list[dict[str, Any]], pa.Schema]:
-        """What cells.parquet says of them: its rows and its schema."""
+        """Return the rows and the schema of cells.parquet."""
 
     def jobs(self, cells: Sequence[Any], settings: Settings, batch: int | None) -> list[Job]:
-        """A job for each cell."""
+        """Make a job for each cell.
+
+        Args:
+            cells: Cells that `plan` returned.
+            settings: Devices, and shares of GPUs.
+            batch: Replications per batch; None lets each job choose.
+        """
 
     def as_json(self) -> dict[str, Any]:
         """Plain data that `bandits.runs.read_declaration` reads back."""
@@ -50,14 +56,14 @@ class Declaration(Protocol):
         """A copy with some fields replaced."""
 
     def moved(self, **paths: str) -> Declaration:
-        """The same where its pre-trained ``model``, ``images`` or ``text`` have other paths.
+        """Return a copy with other paths for its pre-trained ``model``, ``images`` or ``text``.
 
         Raises:
             BadParameter: It uses none.
         """
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
-        """What `bandits run NAME` must be told to run a declaration; None if this experiment cannot become it.
+        """Return the options of `bandits run NAME` that turn this experiment into a declaration; None if none do.
 
         Args:
             declared: A declaration as `as_json` wrote it, of the same kind.

@@ -25,7 +25,9 @@ def visible_gpus() -> list[str]:
     """The GPUs that this process may use, as ``CUDA_VISIBLE_DEVICES`` names them."""
     named = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if name.strip()]
     count = gpu_count()
-    return named[:count] if len(named) >= count else [str(i) for i in range(count)]
+    if len(named) >= count:
+        return named[:count]
+    return [str(i) for i in range(count)]
 
 
 def is_share(gpus: float) -> bool:
@@ -34,7 +36,7 @@ def is_share(gpus: float) -> bool:
 
 
 def processes_per_gpu(share: float) -> int:
-    """How many processes with such a share of a GPU run on it at once."""
+    """Return the number of processes with this share that fit on one GPU."""
     return max(1, int(1 / share + 1e-9))
 
 

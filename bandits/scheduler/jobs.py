@@ -15,9 +15,9 @@ class Job(ABC):
     """The work of one cell: a simulation, a trial, or the training of a model.
 
     Attributes:
-        cell: What to do. The job has its key, label and number of replications.
+        cell: The cell to run. The job has its key, label and number of replications.
         gpus: Share of a GPU that one task takes, beside a core.
-        preparing: What takes long about `prepare`, in a word.
+        preparing: A word for the slow part of `prepare`, such as "compiling".
         imports: A module that takes long to import, for worker processes to begin with; "" where there is none.
     """
 
@@ -87,6 +87,11 @@ class Job(ABC):
         """Run a replication again and compare it with its rows in a part of the log.
 
         Up to ``beside`` replications after it run too, where a batch of them takes hardly longer than one.
+
+        Args:
+            logged: Rows of the part that holds the replication.
+            replication: Its number.
+            beside: Number of following replications that may be compared, too.
         """
 
 
@@ -141,7 +146,7 @@ class Replayed:
     Attributes:
         same: Whether the rows are the same.
         tolerance: Largest relative difference that counts as the same; 0 means to the bit.
-        why: Why the two cannot be the same, where that is known.
+        why: Reason for a difference, if it is known.
     """
 
     same: bool
@@ -154,7 +159,7 @@ class AnyCell(Protocol):
 
     @property
     def key(self) -> str:
-        """Hash of what it is."""
+        """Hash of its declaration."""
 
     @property
     def label(self) -> str:
@@ -166,7 +171,7 @@ class AnyCell(Protocol):
 
     @property
     def names(self) -> dict[str, str]:
-        """Labels of its parts, by what they are."""
+        """Labels of its agent and environment, or of its trial, by kind."""
 
     @property
     def replays(self) -> bool:

@@ -31,7 +31,7 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
 
     Args:
         target: A function of a module.
-        arguments: What it gets.
+        arguments: Its arguments after the connection.
         environment: Environment variables that differ from those here.
 
     Returns:
@@ -64,8 +64,9 @@ def stop_workers_here() -> None:
 def _begin(
     environment: dict[str, str], target: Callable[..., None], connection: Any, arguments: tuple[Any, ...]
 ) -> None:
+    """Set up a new process, and call ``target(connection, *arguments)``."""
     gc.freeze()  # what the server has imported: no search for garbage need go through it, nor copy its memory
-    os.environ.clear()
+    os.environ.clear()  # the fork server has the environment of the time when it started
     os.environ.update(environment)
     with suppress(OSError):  # closed
         os.dup2(2, 1)  # what an agent prints is no result
@@ -81,6 +82,7 @@ def _one_thread() -> dict[str, str]:
 
 
 def _context(*modules: str) -> Any:
+    """Return the context of multiprocessing. A fork server that starts now imports these modules, too."""
     if sys.platform == "win32":
         return multiprocessing.get_context("spawn")
     context = multiprocessing.get_context("forkserver")
@@ -91,7 +93,7 @@ def _context(*modules: str) -> Any:
 
 
 def _start_server() -> None:
-    """Start what processes are forked from, unless it runs, and the process that Python starts beside it.
+    """Start the fork server and Python's resource tracker, unless they run.
 
     Both find modules where this process does. By default they would look into the working directory first, and run
     what somebody has called ``numpy.py`` there. Both ignore Ctrl-C, at which they would print a traceback.

@@ -15,19 +15,19 @@ class Progress(Protocol):
     """Receives the events of a run."""
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
-        """A job exists, with so many replications, so many of them finished before."""
+        """Announce a job of ``total`` replications, ``done`` of which were finished before."""
 
     def say(self, text: str) -> None:
-        """Something worth one line."""
+        """Show a line of text."""
 
     def advance(self, key: str, count: int, seconds: float) -> None:
-        """So many more replications of a job are finished, in so many worker seconds."""
+        """Report that a job has finished ``count`` more replications, in so many worker seconds."""
 
     def fail(self, key: str, text: str) -> None:
-        """A job failed."""
+        """Report the failure of a job."""
 
     def close(self) -> None:
-        """The run is over."""
+        """End the display."""
 
 
 class SilentProgress:
@@ -49,6 +49,11 @@ class _Tally:
     played: int = 0
     seconds: float = 0.0
 
+    @property
+    def share(self) -> float:
+        """Share that is done; a part of a small run may have nothing to play."""
+        return self.done / self.total if self.total else 1.0
+
     def add(self, count: int, seconds: float) -> None:
         self.done += count
         self.played += count
@@ -64,7 +69,7 @@ class PlainProgress:
     """One line when a cell is finished or has failed, and one every few seconds in between.
 
     Args:
-        stream: Where to write.
+        stream: The stream to write to.
         horizon: Rounds per replication, for the rate in run-steps per second; None tells seconds per replication.
         pause: Seconds between two lines about cells in progress.
     """
@@ -81,7 +86,7 @@ class PlainProgress:
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Remember a cell."""
         self._cells[key] = _Tally(label, total, done)
-        self._before += done / total if total else 1.0  # a part of a small run may have nothing to play
+        self._before += self._cells[key].share
         self._finished += done >= total
 
     def say(self, text: str) -> None:
@@ -92,7 +97,9 @@ class PlainProgress:
         """Write a line if the cell is finished, or if nothing was said for a while."""
         cell = self._cells[key]
         cell.add(count, seconds)
-        rate = cell.rate(self._horizon) + (" per core" if self._horizon else "")
+        rate = cell.rate(self._horizon)
+        if self._horizon:
+            rate += " per core"
         if cell.done >= cell.total:
             self._finished += 1
             replications = wording.count(cell.total, "replication")
@@ -110,7 +117,7 @@ class PlainProgress:
         """Nothing to tidy up."""
 
     def _remaining(self) -> str:
-        done = sum(cell.done / cell.total if cell.total else 1.0 for cell in self._cells.values())
+        done = sum(cell.share for cell in self._cells.values())
         left = (time.monotonic() - self._start) * (len(self._cells) - done) / max(done - self._before, 1e-9)
         return f"about {wording.duration(left)} left"
 
@@ -186,7 +193,9 @@ def make_progress(horizon: int | None, *, quiet: bool = False) -> Progress:
     """Bars on a terminal, plain lines elsewhere, nothing if quiet."""
     if quiet or sys.stderr is None:
         return SilentProgress()
-    return (RichProgress if sys.stderr.isatty() else PlainProgress)(sys.stderr, horizon)
+    if sys.stderr.isatty():
+        return RichProgress(sys.stderr, horizon)
+    return PlainProgress(sys.stderr, horizon)
 
 
 def bars_on_terminal(horizon: int | None = None) -> Progress:

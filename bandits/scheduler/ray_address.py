@@ -44,7 +44,7 @@ def check_address(address: str) -> None:
 
 
 def why_unreachable(address: str) -> str | None:
-    """Why no connection to HOST:PORT can be made; None if something listens there."""
+    """Return the reason why HOST:PORT cannot be reached; None if something listens there."""
     host, _, port = address.removeprefix("ray://").rpartition(":")
     try:
         socket.create_connection((host.strip("[]"), int(port)), timeout=5).close()
@@ -54,7 +54,7 @@ def why_unreachable(address: str) -> str | None:
 
 
 def auto_address() -> str:
-    """What Ray takes ``auto`` for: ``RAY_ADDRESS``, or the cluster that ``ray start`` began here, which may be gone.
+    """Resolve ``auto`` as Ray does: ``RAY_ADDRESS``, or the cluster that ``ray start`` began here, which may be gone.
 
     It stays "auto" where this version of Ray does not tell.
 
@@ -89,7 +89,8 @@ def use_token(address: str) -> None:
         return
     chosen = os.environ.get("RAY_AUTH_MODE")
     has_token = not _TOKEN_VARIABLES.isdisjoint(os.environ) or _TOKEN.is_file()
-    for mode in [chosen] if chosen else ["disabled", "token"]:
+    modes = [chosen] if chosen else ["disabled", "token"]
+    for mode in modes:
         os.environ["RAY_AUTH_MODE"] = mode
         import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
         if (has_token or mode.lower() != "token") and not _refuses(address):

@@ -54,7 +54,7 @@ class RayBackend:
         workers: CPUs for a Ray that is started here.
         address: Address of a running cluster. None is the one that this process uses already, or else a Ray that is
             started for the run, out of reach of other machines.
-        code: What each worker must know beyond the package.
+        code: User code that each worker must load.
         say: Gets the lines that a user should read meanwhile.
     """
 
@@ -80,7 +80,8 @@ class RayBackend:
         """
         need_ray()
         address = _resolved(self._address)
-        environment = _ENVIRONMENT | ({} if address else _LOCAL_ENVIRONMENT) | os.environ
+        defaults = _ENVIRONMENT if address else _ENVIRONMENT | _LOCAL_ENVIRONMENT
+        environment = defaults | os.environ  # the user's own settings win
         process, connection = start_process(relay, address, self._workers, self._code, **environment)
         pipe = _RelayPipe(connection, address)
         capacity = running = 0

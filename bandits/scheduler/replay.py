@@ -11,7 +11,13 @@ from .jobs import Replayed
 
 
 def compare_rows(logged: Any, played: Any, tolerance: float = 0.0) -> Replayed:
-    """Compare log rows: to the bit, or floating-point numbers within ``tolerance * max(1, |value|)``."""
+    """Compare log rows: to the bit, or floating-point numbers within ``tolerance * max(1, |value|)``.
+
+    Args:
+        logged: Rows from the run folder.
+        played: Rows of the replay.
+        tolerance: Largest relative difference that counts as the same; 0 compares bits.
+    """
     if logged.column_names != played.column_names or logged.num_rows != played.num_rows:
         return Replayed(False, tolerance)
     pairs = [(flat(logged[name]), flat(played[name])) for name in logged.column_names]

@@ -91,6 +91,17 @@ def run_jobs(
     """Run what the folder still lacks of the jobs. Write each finished part at once, and then call ``on_part``.
 
     A ``source`` adds jobs that depend on earlier results, as in a hyperparameter search. Each is run as one task.
+
+    Args:
+        jobs: The jobs of the run, finished ones included.
+        folder: The run folder, locked.
+        settings: Backend, workers, and the share of the replications.
+        progress: Receives the events of the run.
+        on_part: Called with the outcome so far, after each finished or failed task.
+        source: Called with None, and then with each result; returns further jobs.
+
+    Returns:
+        Failures and timing. Ctrl-C and the loss of a cluster are reported there, not raised.
     """
     outcome = Outcome()
     missing = []
@@ -110,7 +121,8 @@ def run_jobs(
     for job in added:
         queue.add(job)
     risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
-    results = run_tasks(queue, settings, max(job.gpus for job in todo), risky and user_code().travels, progress.say)
+    isolated = risky and user_code().travels  # code that cannot be pickled has to play in this process
+    results = run_tasks(queue, settings, max(job.gpus for job in todo), isolated, progress.say)
     try:
         with _explaining_waits(queue, progress), closing(results):
             for backend, result in results:
@@ -130,7 +142,14 @@ def run_jobs(
 
 
 def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progress) -> None:
-    """Write the rows of a finished task, or note its failure."""
+    """Write the rows of a finished task, or note its failure.
+
+    Args:
+        result: The result of the task.
+        folder: Gets its rows and tensors.
+        outcome: Gets its failure, or its notes and timing.
+        progress: Is told either.
+    """
     task = result.task
     key = result.task.job.key
     if result.data is None:
@@ -145,7 +164,7 @@ def _record(result: Result, folder: RunFolder, outcome: Outcome, progress: Progr
             outcome.notes.append(note)
     if "device" in result.facts:
         outcome.devices = sorted({*outcome.devices, f"{result.facts['device']}, torch {result.facts['torch']}"})
-    if result.tensors is not None:
+    if result.tensors is not None:  # first: a part on the disk says that its task is complete
         folder.write_tensors(key, task.first, task.count, result.tensors)
     folder.write_part(key, task.first, task.count, result.data)
     _log.debug("%s: %s written, after %.2f s", task.job.label, task.what, result.seconds)
@@ -176,7 +195,7 @@ def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
 
 
 def _reasons_to_wait(queue: TaskQueue, start: float) -> Iterator[str]:
-    """That code is compiled, that a task is late, and how far it is."""
+    """Yield a line for each running task that compiles, is late, or reports its own progress."""
     for task, since in tuple(queue.running.values()):
         age = time.monotonic() - since
         label = task.job.label

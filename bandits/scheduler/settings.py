@@ -81,8 +81,9 @@ class Settings:
         """GPUs of the largest node of the Ray cluster, which is asked once; None if jobs run on this machine."""
         from .ray_backend import gpus_of_largest_node
 
-        on_ray = self.backend == "ray" or self.ray_address is not None
-        return gpus_of_largest_node(self.ray_address) if on_ray else None
+        if self.backend != "ray" and self.ray_address is None:
+            return None
+        return gpus_of_largest_node(self.ray_address)
 
     @property
     def worker_count(self) -> int:
@@ -94,4 +95,6 @@ class Settings:
     @property
     def workers_here(self) -> int:
         """Processes that may play on this machine at once; 1 with a cluster, whose machines are unknown."""
-        return 1 if self.backend == "serial" or self.ray_address is not None else self.worker_count
+        if self.backend == "serial" or self.ray_address is not None:
+            return 1
+        return self.worker_count

@@ -108,13 +108,19 @@ class TaskQueue:
         return sum(known) + unknown * (_mean(self._measuring_s) + _mean(known + self._whole_s))
 
     def next(self, workers: int, after: Task | None = None) -> Task | None:
-        """The next task for one of so many workers, whose last task was ``after``; None until others are done."""
+        """Hand out the next task; None if there is none until others are done.
+
+        Args:
+            workers: Number of workers that share the work.
+            after: The last task of the worker that asks, whose models it may still have in memory.
+        """
         task = self._choose(workers, after)
         if task is not None:
             self.running[task.key] = task, time.monotonic()
         return task
 
     def _choose(self, workers: int, after: Task | None) -> Task | None:
+        """Choose by priority: retries, jobs that others wait for, all other jobs, and last attempts."""
         if self._again:
             return self._again.pop(0)
         free = self._free(self._near()) or self._free(self._backlogs.values())
@@ -126,12 +132,12 @@ class TaskQueue:
         return task
 
     def _near(self) -> list[_Backlog]:
-        """The first jobs that are not done."""
+        """Return the first `NEAR` unfinished jobs."""
         return list(islice(self._backlogs.values(), NEAR))
 
     def _free(self, backlogs: Iterable[_Backlog]) -> list[_Backlog]:
-        """Those that have something to hand out, and need not wait."""
-        held = {task.job.key for task in self._alone}
+        """Return the jobs with unassigned replications whose dependencies are finished."""
+        held = {task.job.key for task in self._alone}  # their last attempt decides whether they go on
         return [
             backlog
             for backlog in backlogs
@@ -139,6 +145,13 @@ class TaskQueue:
         ]
 
     def _choose_of(self, free: list[_Backlog], workers: int, after: Task | None) -> Task | None:
+        """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured one.
+
+        Args:
+            free: Jobs that have work to hand out.
+            workers: Number of workers that share the work.
+            after: The last task of the worker that asks.
+        """
         new = [backlog for backlog in free if backlog.estimate is None and not backlog.running]
         whole = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
         unknown = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
@@ -147,7 +160,7 @@ class TaskQueue:
         if unknown and (not (ready or whole) or measuring < max(1, workers - 1)):  # one worker plays meanwhile
             unknown[0].running += 1
             return Task(unknown[0].job, *unknown[0].ranges[0], measure=True, limit=self._limit(0.0))
-        if whole:
+        if whole:  # prefer the family whose models this worker has loaded, then one that no other worker is loading
             elsewhere = {task.job.family for task, _ in self.running.values() if task is not after}
             same = after.job.family if after else None
             backlog = min(whole, key=lambda backlog: (backlog.job.family != same, backlog.job.family in elsewhere))
@@ -159,7 +172,7 @@ class TaskQueue:
         return None
 
     def _cut_off(self, backlog: _Backlog, workers: int) -> Task:
-        """Take a task off what is left of a job."""
+        """Cut the next task off the remaining replications of a measured job."""
         assert backlog.estimate is not None
         target = task_seconds(self.seconds, workers)
         first, count = backlog.ranges.pop(0)
@@ -167,11 +180,15 @@ class TaskQueue:
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
         backlog.running += 1
-        limit = self._limit(backlog.estimate.seconds * task.count) if backlog.estimate.measured else self._time_limit
-        return replace(task, limit=limit)
+        if not backlog.estimate.measured:  # a guess is no ground for ending a task
+            return replace(task, limit=self._time_limit)
+        return replace(task, limit=self._limit(backlog.estimate.seconds * task.count))
 
     def _limit(self, seconds: float) -> float:
-        return max(PATIENCE_S, PATIENCE * seconds) if self._time_limit is None else self._time_limit
+        """Return the time limit of a task that is predicted to take so many seconds."""
+        if self._time_limit is not None:
+            return self._time_limit
+        return max(PATIENCE_S, PATIENCE * seconds)
 
     def settle(self, result: Result) -> Result | None:
         """Learn from a result. Return it if it is to be recorded: log rows, or the first failure of a job."""
@@ -198,25 +215,28 @@ class TaskQueue:
         return result
 
     def _try_again(self, task: Task) -> bool:
+        """Queue a task again whose worker died; return False if it has no attempt left."""
         self._deaths[task.key] += 1
         left = MAX_ATTEMPTS - self._deaths[task.key]
-        if left > 0:
-            (self._alone if left == 1 else self._again).append(task)
+        if left == 1:  # the others may have taken its memory
+            self._alone.append(task)
+        elif left > 1:
+            self._again.append(task)
         return left > 0
 
     def _learn(self, backlog: _Backlog, result: Result) -> None:
-        """Cut later tasks by what this one took."""
+        """Update a job's estimate from a finished task, and remove the job if that was its last."""
         backlog.proven = True
         if backlog.estimate is None:
             self._whole_s.append(result.seconds)
-        elif result.task.count >= backlog.estimate.least:
+        elif result.task.count >= backlog.estimate.least:  # a smaller task is mostly overhead
             seconds = max(result.seconds, 1e-9) / result.task.count
             backlog.estimate = replace(backlog.estimate, seconds=seconds, measured=True)
         if not backlog.ranges and not backlog.running:
             self._forget(backlog.job.key)
 
     def _give_up(self, key: str) -> None:
-        """A job has failed: nothing that requires it can run."""
+        """Remove a failed job, and all jobs that depend on it."""
         self._forget(key)
         for other in [backlog.job.key for backlog in self._backlogs.values() if key in backlog.job.requires]:
             if other in self._backlogs:
@@ -224,7 +244,7 @@ class TaskQueue:
                 self._give_up(other)
 
     def _forget(self, key: str) -> None:
-        """A job is done, or has failed."""
+        """Remove a job and its pending retries."""
         del self._backlogs[key]
         for tasks in (self._again, self._alone):
             tasks[:] = [task for task in tasks if task.job.key != key]
@@ -235,8 +255,10 @@ def _mean(seconds: list[float]) -> float:
 
 
 def task_seconds(left: float, workers: int) -> float:
-    """How long a task should take where so many core seconds are left: at the end no worker is to be idle for long."""
-    return min(TASK_SECONDS, max(0.25, left / (4 * workers))) if workers > 1 else TASK_SECONDS
+    """Return the target duration of a task, where ``left`` core seconds of work remain."""
+    if workers <= 1:
+        return TASK_SECONDS
+    return min(TASK_SECONDS, max(0.25, left / (4 * workers)))  # shorter at the end, so that no worker idles for long
 
 
 def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:
@@ -244,6 +266,13 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
 
     Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do
     they cut into what ``estimate.grain`` keeps together.
+
+    Args:
+        job: The job.
+        first: First replication of the range.
+        count: Number of replications.
+        estimate: Predicted cost of one replication.
+        target: Seconds that a task should take.
     """
     stop = first + count
     in_time = int(target / estimate.seconds)
@@ -254,9 +283,10 @@ def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> 
     else:
         most = max(1, min(in_memory, count))
         each = min(max(1, in_time, estimate.least), most)
-        if each > estimate.chunk:
+        if each > estimate.chunk:  # whole batches
             each -= each % estimate.chunk
         pieces = -(-count // each)
+        # Rather fewer, longer tasks than wastefully small ones, as far as the memory allows.
         while pieces > 1 and count // pieces < estimate.least and -(-count // (pieces - 1)) <= most:
             pieces -= 1
         cuts = (first + i * count // pieces for i in range(1, pieces))  # even, so that none is a small remainder

@@ -22,7 +22,7 @@ class Task:
     """Replications ``first .. first + count - 1`` of a job.
 
     Attributes:
-        measure: Only find out what they cost.
+        measure: Whether to estimate their cost instead of playing them.
         limit: Seconds after which a worker process is ended that still runs it; None for no limit.
     """
 
@@ -34,12 +34,12 @@ class Task:
 
     @property
     def key(self) -> tuple[str, int, int, bool]:
-        """What tells it from the other tasks of a run."""
+        """Identity of the task within a run."""
         return self.job.key, self.first, self.count, self.measure
 
     @property
     def what(self) -> str:
-        """Which replications, in words."""
+        """Its range of replications, for messages."""
         return f"replications {self.first}-{self.first + self.count - 1}"
 
     def execute(self, code: UserCode = NOTHING) -> Result:
@@ -60,13 +60,14 @@ class Task:
             return self._failed(f"{self.what}: {in_one_line(error)}")
 
     def _measure(self) -> Result:
-        """A job that breaks while it is measured gets a guess; playing it then reports how it breaks."""
+        """Estimate the job's cost. One that breaks meanwhile gets a guess; playing it then reports how it breaks."""
         estimate = Estimate(seconds=1e-3, rows=200, grain=self.job.block, measured=False)
         with suppress(Exception, SystemExit):
             estimate = self.job.estimate()
         return Result(self, None, estimate=estimate)
 
     def _play(self) -> Result:
+        """Play the replications, and encode their rows here, so that the driver only has to write bytes."""
         start = time.perf_counter()
         output = self.job.run(self.first, self.count)
         if not isinstance(output, Output):
@@ -85,14 +86,14 @@ class Result:
     """The result of a task: log rows, a cost estimate, or a failure.
 
     Attributes:
-        task: What was asked for.
+        task: The task.
         data: Encoded log rows; None if it failed, or only measured.
         seconds: Wall seconds in the worker.
-        cause: Why it failed, one line; None if it did not.
+        cause: Reason for its failure, one line; None if it did not fail.
         details: The traceback, for the record.
         tensors: Encoded tensors that were kept; None if there are none.
-        facts: What the job said about how it was run.
-        estimate: What was measured.
+        facts: The job's metadata: see `Output`.
+        estimate: The cost, if the task measured it.
         died: Whether the process died that ran it, for whatever reason: it may be worth another try.
     """
 

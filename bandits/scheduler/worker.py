@@ -38,12 +38,12 @@ class Worker:
     """The driver's handle on a worker process.
 
     Args:
-        code: What it must know beyond the package.
+        code: User code that it must load.
         gpu: ``CUDA_VISIBLE_DEVICES`` of the process; None leaves it as it is.
 
     Attributes:
         connection: Ready once `receive` need not wait.
-        work: What it is doing; None while it is idle.
+        work: Its current task or call; None while it is idle.
         alive: Whether it can take more work.
     """
 
@@ -59,7 +59,7 @@ class Worker:
         theirs.close()
 
     def send(self, work: Work) -> None:
-        """Give it work."""
+        """Send it a task or a call."""
         self.work = work
         self._sent_at = time.monotonic()
         with suppress(OSError):  # it is dead, as `receive` will find
@@ -80,7 +80,8 @@ class Worker:
         dump = ""
         if sys.platform == "win32":  # there the dump goes to stderr, and only the clock tells of a time-out
             overdue = work.limit is not None and time.monotonic() - self._sent_at >= work.limit
-            dump = "Timeout" if status == 1 and overdue else ""
+            if status == 1 and overdue:
+                dump = "Timeout"
         elif self._crash_pipe.poll():
             dump = os.read(self._crash_pipe.fileno(), 2**16).decode(errors="replace")
         self.end()
@@ -129,12 +130,12 @@ class WorkerEnded(Exception):
     """A worker died or timed out. The message gives the cause, and the line and remedy if they are known.
 
     Args:
-        work: What it was doing.
+        work: The task or call that it ran.
         status: Exit status, or minus the number of a signal.
-        dump: What it wrote to its crash pipe.
+        dump: The text that it wrote to its crash pipe.
 
     Attributes:
-        traceback: Where its threads were; empty if it could not say.
+        traceback: Stacks of its threads; empty if it could not say.
         timed_out: Whether its time limit ended it.
     """
 
@@ -147,8 +148,9 @@ class WorkerEnded(Exception):
             how = fatal[1].lower() + _user_line(dump)
         elif status is not None and status < 0:
             name = {known.value: known.name for known in signal.Signals}.get(-status, f"signal {-status}")
-            memory = ", possibly out of memory: fewer --workers or a smaller --batch may help"
-            how = f"killed by {name}{memory if name == 'SIGKILL' else ''}"
+            how = f"killed by {name}"
+            if name == "SIGKILL":
+                how += ", possibly out of memory: fewer --workers or a smaller --batch may help"
         elif status == UNGUARDED_SCRIPT and not dump.startswith(_READY):
             how = "it imported a script that starts a run: put that code under 'if __name__ == \"__main__\":'"
         elif status == 1 and not dump.startswith(_READY):
@@ -167,7 +169,13 @@ def _user_line(dump: str) -> str:
 
 
 def _serve(connection: Any, crash_pipe: Any, code: UserCode) -> None:
-    """Do work until the driver has no more, or is gone."""
+    """Run the worker's loop until the driver has no more work, or is gone.
+
+    Args:
+        connection: Pipe for work and replies.
+        crash_pipe: Pipe for the stack at a crash or time-out, when Python can no longer send a reply.
+        code: User code to load before the first work.
+    """
     driver = multiprocessing.parent_process()
     if driver is not None:
         threading.Thread(target=_end_with, args=(driver.sentinel,), daemon=True).start()
@@ -189,7 +197,13 @@ def _end_with(sentinel: int) -> None:
 
 
 def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
-    """Do the work here. If it takes longer than its limit, write where it was to the descriptor ``file``, and exit."""
+    """Do the work in this process and return its reply; end the process if it exceeds its time limit.
+
+    Args:
+        work: A task or a call.
+        code: User code to load first.
+        file: Descriptor that gets the stack at a time-out.
+    """
     import_module(PRELOADED)  # before the clock starts
     with _ended_after(work.limit, file):
         return work.execute(code)
@@ -197,7 +211,7 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
 
 @contextmanager
 def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
-    """End this process if what is inside takes so long: nothing less interrupts compiled code."""
+    """End this process if the block takes so long, compiling aside: nothing less interrupts compiled code."""
 
     def start() -> None:
         if seconds is not None:

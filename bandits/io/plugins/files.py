@@ -46,7 +46,7 @@ class Plugin:
 
     @property
     def path(self) -> str:
-        """Where the file lies."""
+        """Path of the file."""
         return self.sources[0].path
 
     @property
@@ -190,4 +190,6 @@ def _forget_edited(plugin: Plugin) -> None:
 def _where(error: BaseException, path: str) -> str:
     """One line: type and message, and the last line of the plug-in that was running."""
     lines = [line for frame, line in traceback.walk_tb(error.__traceback__) if frame.f_code.co_filename == path]
-    return in_one_line(error) + (f" (line {lines[-1]})" if lines else "")
+    if not lines:
+        return in_one_line(error)
+    return f"{in_one_line(error)} (line {lines[-1]})"

@@ -1,8 +1,8 @@
 """Source tracking: the sources of the package, and the local modules that a file imports.
 
 They are read, never run: a hash of them says whether a run goes on with the code that it began with, and their text
-travels to workers that do not see our disk. Local is what somebody may edit: modules that lie in no folder of
-installed packages.
+travels to workers that do not see our disk. Local modules are those that the user may edit: they lie in no folder
+of installed packages.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class Source:
     Attributes:
         folder: The folder from which it is imported.
         name: Its path in that folder, such as ``helpers/ucb.py``.
-        text: What it holds.
+        text: Its content.
     """
 
     folder: str
@@ -46,7 +46,7 @@ class Source:
 
     @property
     def path(self) -> str:
-        """Where it lies."""
+        """Path of the file."""
         return str(Path(self.folder, self.name))
 
     @property
@@ -56,7 +56,7 @@ class Source:
 
     @cached_property
     def sha256(self) -> str:
-        """Hash of what it holds."""
+        """Hash of its content."""
         return hashlib.sha256(self.text).hexdigest()
 
 
@@ -94,7 +94,7 @@ def _hash_of(file: os.DirEntry[str]) -> str:
 def local_sources(file: Path) -> tuple[Source, ...]:
     """A file, and every local module that it imports, at any depth; of a package all modules.
 
-    What Python would import by a name is looked up, so the folder of the file must be on its path.
+    Imports are resolved as Python would resolve them, so the folder of the file must be on its path.
 
     Raises:
         PluginError: A module that lies beside the file is hidden by another of its name.
@@ -153,7 +153,9 @@ def _files_of(name: str, beside: Path, importer: Path) -> Iterator[tuple[Path, P
     if spec is None:
         return
     packages = [Path(path) for path in spec.submodule_search_locations or ()]
-    files = [Path(spec.origin)] if spec.has_location and spec.origin and not packages else []
+    files = []
+    if spec.has_location and spec.origin and not packages:
+        files.append(Path(spec.origin))
     folder = next((path.parent for path in [*packages, *files]), None)
     if folder is None or (folder != beside and _holds_installed(folder)):
         return

@@ -106,7 +106,7 @@ def _key() -> bytes:
 
 
 def _state_folder() -> Path:
-    """Where programs keep what belongs to a user and is neither a setting nor a cache."""
+    """Return the package's folder in the platform's place for a user's state."""
     if sys.platform == "win32":
         return Path(os.environ.get("LOCALAPPDATA") or Path.home() / "AppData/Local") / "bandits"
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state") / "bandits"

@@ -27,9 +27,9 @@ class Definition:
     """A registry entry, pickled for another process.
 
     Attributes:
-        kind, name: What it is registered as.
+        kind, name: Its kind and registered name.
         data: The pickled entry; empty if it cannot be pickled.
-        why_not: Why it cannot be pickled.
+        why_not: The reason, if it cannot be pickled.
     """
 
     kind: Kind
@@ -58,7 +58,7 @@ class UserCode:
 
     Attributes:
         plugins: Plug-in files.
-        definitions: What was registered without one.
+        definitions: Entries that were registered without a plug-in file.
         modules: Local modules that definitions may need.
         folder: The current folder, where relative names of files begin.
         optional: Paths of the plug-ins that register nothing to play, such as the file of a study.
@@ -132,7 +132,7 @@ def _registers_players(plugin: Plugin) -> bool:
 
 
 def definitions() -> list[Entry]:
-    """What was registered by neither the package, nor an installed one, nor a plug-in file or what it imports."""
+    """Return the entries of notebooks and scripts: those of no package, plug-in file, or module that one imports."""
     imported = {source.module for plugin in plugins() for source in plugin.sources}
     return [
         entry

@@ -49,7 +49,10 @@ def remove_leftovers(folder: Path, name: str | None = None) -> None:
     A file's name says which process of which machine writes it. Of other machines, that share the folder, nothing is
     known but the age of the file.
     """
-    for path in folder.glob(".*.tmp" if name is None else f".{glob.escape(name)}.{'[0-9a-f]' * 8}*.tmp"):
+    pattern = ".*.tmp"
+    if name is not None:
+        pattern = f".{glob.escape(name)}.{'[0-9a-f]' * 8}*.tmp"
+    for path in folder.glob(pattern):
         with suppress(OSError):  # another process may be as quick, or the folder not ours
             old = time.time() - path.stat().st_mtime > STALE_S
             if old or _writer_is_gone(path.name):

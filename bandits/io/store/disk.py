@@ -59,7 +59,8 @@ class Disk:
 
 def _replace(beside: Path, path: Path) -> None:
     """Give a file its name. Windows refuses that while a reader, such as ``bandits watch``, has the old one open."""
-    for pause in _PAUSES_S if sys.platform == "win32" else ():
+    pauses = _PAUSES_S if sys.platform == "win32" else ()
+    for pause in pauses:
         with suppress(PermissionError):
             beside.replace(path)
             return

@@ -39,7 +39,7 @@ class Folder:
 
     @property
     def path(self) -> Path:
-        """Where a local folder lies."""
+        """Path of a local folder."""
         return Path(self._root)
 
     def make(self, below: str = "") -> bool:
@@ -89,8 +89,9 @@ class Folder:
         """Remove a file if that can be done, and the folders below this one that are empty then."""
         with suppress(OSError):
             self._fs.delete_file(self._path(name))
-            for below in Path(name).parents[:-1] if self.is_local else ():
-                (self.path / below).rmdir()
+            if self.is_local:
+                for below in Path(name).parents[:-1]:
+                    (self.path / below).rmdir()
 
     def settle(self) -> None:
         """Return when a power loss can take away none of the names written so far.
@@ -107,7 +108,8 @@ class Folder:
     def locked(self) -> Iterator[bool]:
         """Keep other processes from writing, where there are locks; the lock ends with the process, however it ends.
 
-        It gives whether there are, and so whether it is sure that nobody else writes.
+        Yields:
+            Whether the lock is held, so that no other process writes.
 
         Raises:
             FolderInUse: Another process is writing.
@@ -146,6 +148,7 @@ class Folder:
         return True
 
     def _upload(self, name: str, data: bytes) -> None:
+        """Write a file to a remote store under a temporary name, and then rename it."""
         parent, _, base = self._path(name).rpartition("/")
         with suppress(OSError):  # what really keeps us from writing is said below
             self._fs.create_dir(parent, recursive=True)
@@ -171,7 +174,7 @@ class Folder:
         return f"{self._root}/{name}" if name else self._root
 
     def _forget_listings(self) -> None:
-        """See what is there now: file systems of fsspec remember what they have listed, and other processes write."""
+        """Drop cached listings: file systems of fsspec remember what they have listed, and other processes write."""
         if isinstance(self._fs, fs.PyFileSystem):
             self._fs.handler.fs.invalidate_cache()
 

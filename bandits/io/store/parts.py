@@ -8,7 +8,7 @@ as a small Parquet file between its rows and its footer, where other readers do 
 
     rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
 
-It has checksums and names its part, as every file does. Who reads it does not read the rows, which may be gigabytes on
+It has checksums and names its part, as every file does. Its reader does not read the rows, which may be gigabytes on
 another machine: damage to them shows when they are read, and `bandits verify` reads all.
 """
 
@@ -95,12 +95,18 @@ def without_overlaps(parts: Iterable[Part]) -> list[Part]:
     for part in sorted(parts):
         following = disjoint[-1].last + 1 if disjoint else 0
         if part.last >= following:
-            disjoint.append(part if part.first >= following else replace(part, first=following))
+            disjoint.append(replace(part, first=max(part.first, following)))
     return disjoint
 
 
 def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> list[tuple[int, int]]:
-    """What ``first .. replications - 1`` still lacks, as (first, count) pairs in order."""
+    """Return the ranges of replications that no part holds, as (first, count) pairs in order.
+
+    Args:
+        replications: End of the wanted range, exclusive.
+        parts: The finished parts.
+        first: Start of the wanted range.
+    """
     missing = []
     position = first
     for part in sorted(parts):
@@ -113,7 +119,7 @@ def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> 
 
 
 def identity(cell: str, first: int, count: int) -> dict[str, Any]:
-    """What a part, or the tensors that belong to it, says of itself."""
+    """Return the metadata by which a part, or its tensors, names its cell and replications."""
     return {"cell": cell, "replications": [first, first + count - 1]}
 
 
@@ -122,7 +128,7 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
 
     Args:
         table: The rows.
-        facts: What is kept beside them, for `facts_of`; of a part its `identity`, too.
+        facts: Metadata to keep beside them, for `facts_of`; of a part its `identity`, too.
     """
     sums = {name: column_crc32(table[name]) for name in table.column_names}
     table = table.replace_schema_metadata({_FACTS_KEY: json.dumps(with_checksum({**(facts or {}), "columns": sums}))})
@@ -146,7 +152,7 @@ def _with_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> byt
     if table.num_rows < _OUTLINED_FROM or "cell" not in facts or "learner" in names or not {name, "t"} <= set(names):
         return data
     t = flat(table["t"])
-    t = t[: t.argmax() + 1]
+    t = t[: t.argmax() + 1]  # the checkpoints of the first replication
     replications, rest = divmod(table.num_rows, t.size)
     first, last = facts["replications"]
     if rest or replications != last - first + 1 or 8 * (replications + 2 * t.size) > table.num_rows:
@@ -159,6 +165,11 @@ def _with_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> byt
 
 def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
     """The outline of a column, if the file of a part has one.
+
+    Args:
+        source: The file.
+        part: The part that it should be.
+        name: Name of the column.
 
     Raises:
         ValueError: It is damaged, or of another part. Arrow has other errors: see `UNREADABLE`.
@@ -176,7 +187,7 @@ def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | No
 
 
 def _footer_start(source: pa.NativeFile) -> int:
-    """A Parquet file ends with its footer, the length of that in 4 bytes, and b"PAR1"."""
+    """Return the offset of the footer. A Parquet file ends with it, the length of that in 4 bytes, and b"PAR1"."""
     end: int = source.size() - 8
     return end - int.from_bytes(source.read_at(4, end), "little")
 

@@ -17,8 +17,8 @@ What is written can be relied on:
   parts are never written again. Only that of a trial which a search has stopped is replaced, if the trial goes on.
 - Every file that is read back has checksums, and a part knows its cell (`bandits.io.store.checksums`,
   `bandits.io.store.parts`).
-- One process writes to a run. A lock says so where there are locks. Elsewhere run.json is only replaced by who knows
-  its latest content: of two writers one stops, and parts that both wrote are read once.
+- One process writes to a run. A lock says so where there are locks. Elsewhere a writer replaces run.json only if it
+  knows its latest content: of two writers one stops, and parts that both wrote are read once.
 """
 
 from __future__ import annotations
@@ -67,12 +67,19 @@ class RunFolder(Folder):
     def create(cls, place: str | Path | None, name: str, facts: Mapping[str, Any], cells: pa.Table) -> RunFolder:
         """Make a new run folder; without a place, ``results/<name>-<UTC time>``.
 
+        Args:
+            place: Path or URI of the folder.
+            name: Name of the experiment.
+            facts: The entries of run.json.
+            cells: The content of cells.parquet.
+
         Raises:
             RunFolderError: The place holds something already, or cannot be written.
         """
         if place is not None and not str(place):
             raise RunFolderError("the name of the run folder is empty: name one, or leave out --out")
-        for path in _fresh_places(name) if place is None else [place]:
+        candidates = _fresh_places(name) if place is None else [place]
+        for path in candidates:
             folder = cls(path)
             if folder._begin(facts, cells):
                 return folder
@@ -82,12 +89,13 @@ class RunFolder(Folder):
         raise RunFolderError(f"{place} is not empty: {remedy}")
 
     def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
-        """Claim the folder and say what is run; False if it is somebody else's."""
+        """Claim the folder, and write cells.parquet and run.json; return False if another run has it."""
         try:
             if not self._holds_no_run():
                 return False
             self.make()
             with self.locked() as alone:
+                # Another start may have been quicker. Without locks, the one that makes the folder "log" wins.
                 if not self._holds_no_run() or not (self.make("log") or alone):
                     return False
                 self.write_cells(cells)
@@ -111,7 +119,8 @@ class RunFolder(Folder):
 
     def is_unstarted(self) -> bool:
         """Whether the folder exists, but holds at most what a start writes before run.json."""
-        return (self.path.is_dir() if self.is_local else bool(self._names())) and self._holds_no_run()
+        exists = self.path.is_dir() if self.is_local else bool(self._names())
+        return exists and self._holds_no_run()
 
     @classmethod
     def open(cls, place: str | Path) -> RunFolder:
@@ -125,7 +134,7 @@ class RunFolder(Folder):
         return folder
 
     def facts(self) -> dict[str, Any]:
-        """What run.json says.
+        """Read the entries of run.json.
 
         Raises:
             RunFolderError: It is missing, of another version, or not what we wrote.
@@ -148,20 +157,20 @@ class RunFolder(Folder):
         except OSError as error:
             raise self._unwritten("run.json", error) from error
         if now not in self._run_json:
+            if now is None:
+                raise StoreError(f"{self.place} was removed during the run: start the run again")
             raise StoreError(
-                f"{self.place} was removed during the run: start the run again"
-                if now is None
-                else f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
+                f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
                 f"is kept, and 'bandits resume {self.place}' plays what is missing"
             )
-        self.settle()
+        self.settle()  # run.json must not say "complete" of parts that a power loss could still take away
         data = as_run_json(facts)
         self._run_json = {now, data}  # Ctrl-C may come before or after it is there
         self.write("run.json", data)
         self.settle()
 
     def cells(self) -> pa.Table:
-        """One row per cell."""
+        """Read cells.parquet: one row per cell."""
         try:
             cells = self._rows("cells.parquet")
         except UNREADABLE as error:
@@ -179,11 +188,18 @@ class RunFolder(Folder):
         self.write("cells.parquet", encode(cells))
 
     def write_part(self, cell: str, first: int, count: int, data: bytes) -> None:
-        """Write one finished part: whole or not at all."""
+        """Write one finished part: whole or not at all.
+
+        Args:
+            cell: Key of its cell.
+            first: Its first replication.
+            count: Number of its replications.
+            data: Its rows, as `encode` returns them.
+        """
         self.write(part_name("log", cell, first, count), data)
 
     def write_tensors(self, cell: str, first: int, count: int, data: bytes) -> None:
-        """Write the tensors that belong to a part; before the part, which says that all is there."""
+        """Write the tensors of a part, with the arguments of `write_part`. Call this first: a part marks the end."""
         self.write(part_name("tensors", cell, first, count), data)
 
     def tensors(self, cell: str) -> Iterator[pa.Table]:
@@ -231,14 +247,14 @@ class RunFolder(Folder):
         return damaged + [(part, "overlaps another") for part in whole if part not in needed]
 
     def set_aside(self, part: Part) -> str:
-        """Rename a part, so that nobody takes it for a log, pandas included, and return its new name."""
+        """Rename a part, so that no reader takes it for a log, pandas included, and return its new name."""
         folder, _, name = part.path.rpartition("/")
         aside = f"{folder}/_{name}.damaged"
         self._fs.move(self._path(part.path), self._path(aside))
         return aside
 
     def remove_unfinished(self) -> None:
-        """Remove the files that a writer was killed in the middle of. Only for who is sure to hold the lock."""
+        """Remove the files that a writer was killed in the middle of. The caller must hold the lock."""
         for pattern in (".run.json.*.tmp", ".cells.parquet.*.tmp", "log/*/.*.tmp", "tensors/*/.*.tmp"):
             for path in self.path.glob(pattern):
                 with suppress(OSError):  # they are in nobody's way
@@ -342,7 +358,7 @@ _warned: set[str] = set()  # warnings that were given
 
 
 def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
-    """Name cells whose last call failed, and why, to who goes on with the tables; once, as `start` and `load` do."""
+    """Warn once of the cells that failed in the last call of these runs: their tables are incomplete."""
     failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.facts()["failures"]}
     if not failures:
         return

@@ -56,7 +56,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
 
 
 def _why_no_run(location: str) -> str:
-    """What a path is that has no run.json."""
+    """Describe a path that has no run.json, for the error message."""
     path = Path(location)
     if "://" in location or (path.is_dir() and not any(path.glob("*/run.json"))):
         return "it has no run.json"
@@ -67,7 +67,7 @@ def _why_no_run(location: str) -> str:
 
 
 def _is_complete(facts: Any) -> bool:
-    """Whether all is there that run.json says of every run."""
+    """Whether the entries that every run.json has are there, with their types."""
     if not isinstance(facts, dict) or not all(isinstance(facts.get(name), kind) for name, kind in _FACTS.items()):
         return False
     return all(

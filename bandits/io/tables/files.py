@@ -38,9 +38,12 @@ def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     if is_frame(data):
         name, digest = keep(data)
         return {**parameters, "data": name, "digest": digest}
-    data = str(data) if isinstance(data, Path) else data
+    if "data" not in parameters:
+        return dict(parameters)
+    if isinstance(data, Path):
+        data = str(data)
     if not is_file(data) or parameters.get("digest") is not None:
-        return {**parameters, "data": data} if "data" in parameters else dict(parameters)
+        return {**parameters, "data": data}
     return {**parameters, "data": data, "digest": digest_of(content_of(str(data)))}
 
 

@@ -68,5 +68,5 @@ def keep(data: Any) -> tuple[str, str]:
 
 
 def path_in_cache(name: str) -> Path:
-    """Where a table of this name is kept."""
+    """Return the path of a kept table."""
     return cache_folder() / "tables" / name
