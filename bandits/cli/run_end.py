@@ -48,14 +48,13 @@ def conclude(
         remark(f"error: {finished.lost}; finished parts are kept. Continue with: {remedy}")
     elif finished.interrupted:
         remark(f"interrupted; finished parts are kept. Continue with: {remedy}")
-    if is_search and not (finished.interrupted or display.as_json):
-        _print_search(finished.place)
+    if not (finished.interrupted or display.as_json):  # first, so that a figure that fails cannot hide the tables
+        _print_results(finished, is_search=is_search)
+    report = None
     if display.report and not finished.interrupted:
         from ..analysis.report import write_report
 
-        written = write_report(finished.place)
-        if not display.as_json:
-            say(f"report  {written}")
+        report = write_report(finished.place)
     drawn = []
     if figures is not None and not finished.interrupted and not finished.failures:
         from ..analysis.plots.files import save_declared
@@ -66,30 +65,43 @@ def conclude(
         if drawn:
             summary["figures"] = drawn
         print_json(summary | dict(more or {}))
-    elif is_search and not finished.interrupted:
-        say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
-    elif not finished.interrupted:
-        from ..analysis.results.log import Log, load
-        from .neural_compare import print_claim
-        from .tables import print_summary, print_verdicts
-
-        opened = load(finished.place)
-        if not isinstance(opened, Log):
-            with suppress(NotLogged):  # there is nothing to compare
-                print_claim(opened, opened.comparisons())
-        print_summary(opened, opened.summary())
-        if (verdicts := opened.verdicts()) is not None:
-            print_verdicts(verdicts)
-        say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
-        say(f"log     {finished.place}/log/  (Parquet)")
+    else:
         for file in drawn:
             say(f"figure  {file}")
+        if report is not None:
+            say(f"report  {report}")
     if finished.failures:
         _print_failures(finished, remedy, is_search=is_search)
     if finished.interrupted and finished.lost is None:
         raise typer.Exit(130)
     if finished.interrupted or finished.failures:
         raise typer.Exit(1)
+
+
+def _print_results(finished: Run, *, is_search: bool) -> None:
+    """Print the tables of a run or a search, and its path."""
+    if is_search:
+        _print_search(finished.place)
+    else:
+        _print_tables(finished.place)
+    say(f"run     {finished.place}  ({finished.wall_s:.1f} s)")
+    if not is_search:
+        say(f"log     {finished.place}/log/  (Parquet)")
+
+
+def _print_tables(path: str) -> None:
+    """Print the summary of a run, with the claim of a neural one and the verdicts of sequential stopping."""
+    from ..analysis.results.log import Log, load
+    from .neural_compare import print_claim
+    from .tables import print_summary, print_verdicts
+
+    opened = load(path)
+    if not isinstance(opened, Log):
+        with suppress(NotLogged):  # there is nothing to compare
+            print_claim(opened, opened.comparisons())
+    print_summary(opened, opened.summary())
+    if (verdicts := opened.verdicts()) is not None:
+        print_verdicts(verdicts)
 
 
 def _print_failures(finished: Run, remedy: str, *, is_search: bool) -> None:

@@ -316,8 +316,10 @@ def _start(ray: Any, address: str | None, workers: int) -> str | None:
         leave_out_api_server()
         size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
         return str(ray.init(address="local", include_dashboard=False, **size, **quietly).address_info["session_dir"])
-    except (ValueError, RuntimeError, OSError, ImportError) as error:
-        why = str(error).splitlines()[0]
+    except UsageError:
+        raise
+    except Exception as error:  # where its node does not come up in time, Ray raises a bare Exception
+        why = str(error).partition("\n")[0]
         if address is None:
             raise NoRayHere(f"Ray cannot start here ({why})") from error
         where = "start the run on a machine of the cluster, where 'ray start' was called"

@@ -74,7 +74,7 @@ def test_an_agent_that_stops_costs_the_same_however_far_away_the_horizon_is():
 def clock(monkeypatch):
     """The time of jobs, which passes only where a test adds to ``now``; agents of the test play in this process."""
     clock = SimpleNamespace(now=0.0)
-    clock.process_time = lambda: clock.now
+    clock.process_time = clock.perf_counter = lambda: clock.now
     monkeypatch.setattr(job, "time", clock)
     monkeypatch.setattr("bandits.scheduler.isolated_call.user_code", lambda: None)
     return clock

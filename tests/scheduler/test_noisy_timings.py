@@ -1,5 +1,7 @@
 """One stalled timing does not cut a cell into tasks that are each as slow as the whole. Timings are injected."""
 
+import sys
+import time
 from itertools import chain, repeat
 
 import pytest
@@ -18,7 +20,7 @@ def tasks(monkeypatch, per_round, per_lane, stalls):
     """Seconds of each task of a serial run, if the first timings are too long by the factors ``stalls``."""
     factors = chain(stalls, repeat(1))
 
-    def paced(job, lanes, recorded, horizon):
+    def paced(job, lanes, recorded, horizon, clock):
         pace = (per_round + per_lane * lanes) * next(factors)
         return pace * horizon, pace, {}
 
@@ -43,3 +45,17 @@ def test_a_cell_whose_replications_are_costly_is_still_cut(monkeypatch, stalls):
     seconds = tasks(monkeypatch, 1e-6, 1e-6, stalls)
     assert len(seconds) >= 10
     assert sum(seconds) <= 1.25 * 201
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="its CPU clock is too coarse")
+def test_waits_for_a_core_do_not_count_as_the_cost_of_lanes(monkeypatch):
+    """On a busy machine every timing of a full batch meets them, and none of the least batch."""
+
+    def paced(job, lanes, recorded, horizon, clock):
+        waits = 6 if clock is time.perf_counter and lanes == REPLICATIONS else 1
+        pace = (26e-6 + 11e-6 * lanes) * waits
+        return pace * horizon, pace, {}
+
+    monkeypatch.setattr(SimulationJob, "_paced", paced)
+    monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
+    assert SimulationJob(*STUDY.cells()).estimate().least == 10  # 26 µs a round are a quarter of 10 lanes

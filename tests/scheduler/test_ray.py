@@ -106,6 +106,13 @@ def test_a_pool_takes_the_place_of_a_ray_that_cannot_start(tmp_path, monkeypatch
     assert RunFolder.open(tmp_path / "run").facts()["backend"] == "pool"
 
 
+def test_a_ray_whose_node_does_not_come_up_is_one_line(monkeypatch):
+    monkeypatch.setattr(ray_relay, "leave_out_api_server", Mock())
+    overloaded = Mock(init=Mock(side_effect=Exception("The current node timed out during startup.")))
+    with pytest.raises(ray_address.NoRayHere, match="timed out"):
+        ray_relay._start(overloaded, None, 1)
+
+
 def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
     """Ray itself would try for minutes, or start another cluster on this machine."""
     ours, relay = Pipe()
