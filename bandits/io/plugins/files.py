@@ -25,7 +25,6 @@ from types import ModuleType
 
 from ...errors import PluginError, in_one_line
 from ...registry import PLUGIN_MODULE
-from ..store.driver_files import FileNeeded
 from .sources import Source, local_sources
 
 _log = logging.getLogger(__name__)
@@ -101,7 +100,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
             spec.loader.exec_module(module)
     except BaseException as error:
         del sys.modules[name]
-        if isinstance(error, KeyboardInterrupt | FileNeeded):
+        if not isinstance(error, Exception | SystemExit):  # Ctrl-C, or a request for a file of the driver
             raise
         raise PluginError(f"the plug-in {plugin.path} failed to load: {_where(error, plugin.path)}") from error
     _plugins[plugin.path] = plugin
