@@ -4,7 +4,8 @@ A text comes from the command line, a study file, a run folder or a saved policy
 
 - classes: estimators, Gaussian process kernels and splitters of scikit-learn; estimators of an installed package that
   depends on scikit-learn, by their path; subclasses of ``BaseEstimator`` that the program or a plug-in has defined;
-- functions: ``make_pipeline``, feature scores, ufuncs such as ``np.log1p``, and the `DISTRIBUTIONS` of a random search;
+- functions: ``make_pipeline``, feature scores, ufuncs such as ``np.log1p``, grids such as ``np.logspace(-3, 3, 7)``,
+  and the `DISTRIBUTIONS` of a random search;
 - numbers, booleans and None, for any parameter;
 - strings, only for parameters that choose among options or label steps. A path, an address or a command is a string,
   so no parameter that takes one can be set, whatever its name.
@@ -35,6 +36,8 @@ MAX_NESTING = 8  # estimators in each other: scikit-learn's own checks take a ti
 MAX_PARTS = 200  # estimators, kernels, splitters and distributions in one text
 
 DISTRIBUTIONS = ("beta", "expon", "gamma", "geom", "lognorm", "loguniform", "norm", "poisson", "randint", "uniform")
+_GRIDS = ("np.geomspace", "np.linspace", "np.logspace")
+_MAX_POINTS = 1000  # of one of these
 
 _OPTIONS_OF_SCIKIT_LEARN = """
     activation affinity algorithm alpha_H assign_labels bandwidth batch_size beta_loss bisecting_strategy
@@ -75,10 +78,12 @@ def named(name: str) -> Any:
         ValueError: A text may not name it.
     """
     known = known_names()
+    module, _, last = name.rpartition(".")
     if name in known:
         return known[name]
+    if module.startswith("sklearn.") and last in known:
+        return known[last]
     base = import_module("sklearn.base").BaseEstimator
-    module, _, last = name.rpartition(".")
     found = _imported(module, last) if module else _defined(base, name)
     if isinstance(found, type) and issubclass(found, base):
         return found
@@ -97,6 +102,7 @@ def known_names() -> dict[str, Any]:
     from sklearn.gaussian_process import kernels
 
     known: dict[str, Any] = {f"np.{name}": value for name, value in vars(np).items() if isinstance(value, np.ufunc)}
+    known |= {name: getattr(np, name.removeprefix("np.")) for name in _GRIDS}
     known |= {f"scipy.stats.{name}": getattr(stats, name) for name in DISTRIBUTIONS}
     known |= {name: getattr(feature_selection, name) for name in feature_selection.__all__}
     known |= {name: value for name, value in vars(model_selection).items() if hasattr(value, "get_n_splits")}
@@ -163,9 +169,11 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
         ValueError: The target is a function that may only be passed on, or an argument is not allowed.
         TypeError: The arguments do not fit the signature.
     """
-    if isinstance(target, np.ufunc) or name.startswith("scipy.stats."):
+    if name.startswith(("np.", "scipy.stats.")):
         if not all(isinstance(value, int | float | np.number) for value in (*arguments, *keywords.values())):
-            raise ValueError(f"oracle may call {name} only with numbers, as in {name}(1)")
+            raise ValueError(f"oracle may call {name} only with numbers: write out the value that you mean")
+        if name in _GRIDS and max([*arguments[2:3], keywords.get("num", 0)]) > _MAX_POINTS:
+            raise ValueError(f"oracle asks {name} for more than {_MAX_POINTS:,} points: use fewer")
         return
     if not isinstance(target, type) and name != "make_pipeline":
         raise ValueError(f"oracle may not call {name}: pass it on without brackets, as in SelectKBest(f_regression)")

@@ -1,4 +1,4 @@
-"""Many requests of a served linear agent at once. Only the first replication counts, as in `bandits.Policy`.
+"""Batched serving for linear agents. Only the first replication counts, as in `bandits.Policy`.
 
 To choose, the agent is copied with one lane for each request. All lanes read the same regressions, and `act` is the
 agent's own, so the arms are those of one request after the other. To learn, rows are added to gram and moment, and each
@@ -46,17 +46,19 @@ class BulkPolicy(ScorePolicy, ABC):
         return False
 
     def lanes_for(self, n: int) -> int:
-        """How many lanes `for_requests` should have for n requests; 0 if they are better served one by one."""
+        """Return the number of lanes for serving n requests at once; 0 if they are better served one by one."""
         if n < TILE // 4 or not self._can("act") or self.uses_round:
             return 0
-        return TILE * int(np.clip(min(-(-n // TILE), 2**16 // (TILE * self.models.dimension)), 1, 32))
+        needed = -(-n // TILE)  # tiles, rounded up
+        fitting = 2**16 // (TILE * self.models.dimension)  # every lane has a copy of theta
+        return TILE * int(np.clip(min(needed, fitting), 1, 32))
 
     def learns_all(self, n: int) -> bool:
         """Whether `learn_all` is possible, and faster than n updates: it solves every model again, in O(d^3)."""
         return self._can("learn") and n >= max(16, self.models.dimension // 16)
 
     def _can(self, what: str) -> bool:
-        """Never with discounted regressions, or with an oracle in their place."""
+        """Whether it can "act" or "learn" in bulk: never with discounted regressions, or with an oracle."""
         return what in self.bulk and type(self.models) in (Ridge, Posterior) and len(self.models.gram) > 0
 
     def for_requests(self, problem: Problem, streams: Streams) -> BulkPolicy:
@@ -98,7 +100,7 @@ def _widened(holder: T, streams: Streams) -> T:
 
 
 class SharedModels:
-    """What `act` reads of a `Ridge` or a `Posterior`, with the models of its first lane in all of N lanes."""
+    """Read-only stand-in for a `Ridge` or a `Posterior`, with the models of its first lane in all of N lanes."""
 
     def __init__(self, models: Any, size: int) -> None:
         self._models = models
@@ -149,6 +151,8 @@ def _substitution_order(d: int) -> tuple[IntArray, IntArray]:
     """
     rows, columns = np.tril_indices(d)
     panel = rows // 8
-    within = (np.where(panel == columns // 8, -rows, rows), -panel) if Ridge.is_wide(d) else (rows,)
+    within = [rows]  # keys of the order within a column, the most significant last
+    if Ridge.is_wide(d):
+        within = [np.where(panel == columns // 8, -rows, rows), -panel]
     order = np.lexsort((*within, rows == columns, -columns))
     return order, rows[order]

@@ -20,7 +20,7 @@ def fixed_features(problem: Problem) -> FloatArray:
     """Features of the arms, shape (K, d), if all replications share them and they are of length at most 1.
 
     Raises:
-        UnsupportedProblem: They are not.
+        UnsupportedProblem: The features change, or are longer.
     """
     context = known_context(problem)
     if context.features is None or context.features.shape[2] != 1:
@@ -38,7 +38,7 @@ def largest_noise(problem: Problem) -> float:
     """Largest standard deviation of a reward.
 
     Raises:
-        UnsupportedProblem: It is not known.
+        UnsupportedProblem: The noise level is not known.
     """
     if problem.noise_sd is None:
         raise UnsupportedProblem("needs Gaussian rewards of known noise level, got none")

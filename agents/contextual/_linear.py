@@ -46,7 +46,7 @@ def add_widths(squares: FloatArray, factor: FloatArray, scores: FloatArray) -> N
 
 
 def models_of(problem: Problem, disjoint: bool | None) -> tuple[Context, int]:
-    """What is known of the contexts, and the number of models: one for all arms, or one for each.
+    """Return the description of the contexts, and the number of models: one for all arms, or one for each.
 
     If ``disjoint`` is None, each arm has a model where all arms have the same features.
 
@@ -75,8 +75,12 @@ def ridge_of(context: Context, ridge: float | None, noise: NoiseLevel | None = N
     With 1, a regression on short features would trust its prior for long, and an optimist see no need to explore. Where
     the noise level is learnt, means may be far larger than it: the default is a millionth then.
     """
-    usual = _unit(context) ** 2 if ridge is None else ridge
-    return usual * _FLAT if ridge is None and noise is not None and noise.learnt else usual
+    if ridge is not None:
+        return ridge
+    usual = _unit(context) ** 2
+    if noise is not None and noise.learnt:
+        return usual * _FLAT
+    return usual
 
 
 def _unit(context: Context) -> float:
@@ -92,9 +96,12 @@ def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
     """
     check_at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter")
     context = known_context(problem)
-    known = context.parameter_norm if parameter_norm is None else parameter_norm
+    if parameter_norm is not None:
+        return parameter_norm
+    if context.parameter_norm is not None:
+        return context.parameter_norm
     largest = max(map(abs, problem.reward_range or (1.0,))) or 1.0
-    return min(largest, 1.0) / _unit(context) if known is None else known
+    return min(largest, 1.0) / _unit(context)
 
 
 def prior_of(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[float | FloatArray, float]:
@@ -111,7 +118,8 @@ def prior_of(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[
     level = max(noise.level, 1e-3 * length * _unit(context))
     if ridge is None:
         ridge = ridge_of(context, None)
-        ridge = min(ridge, context.n_features * (level / length) ** 2) if length else ridge
+        if length:
+            ridge = min(ridge, context.n_features * (level / length) ** 2)
     return level, ridge
 
 
@@ -138,7 +146,7 @@ class LinearPolicy(BulkPolicy):
 
     Attributes:
         models: The regressions, one for all arms or one for each.
-        context: What is known of the contexts.
+        context: The description of the contexts.
     """
 
     regression: type[Ridge] = Ridge
@@ -180,7 +188,8 @@ class LinearPolicy(BulkPolicy):
         context = problem.context
         if context is None or not cls.regression.is_wide(context.n_features):
             return 0
-        return 8 * context.n_features**2 * (1 if context.per_arm else problem.n_arms)
+        n_models = 1 if context.per_arm else problem.n_arms
+        return 8 * context.n_features**2 * n_models
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the predicted mean of every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""

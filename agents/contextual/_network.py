@@ -122,8 +122,10 @@ class Network(NamedTuple):
     def units(self, x: FloatArray) -> FloatArray:
         """Hidden units (h, n, B) of features (d, n, B)."""
         out = empty((len(self.inner), *x.shape[1:]))
-        alone = x.shape[2] < FEW_LANES or x.shape[1] >= FEW_LANES  # copying the weights pays for many observations
-        (activate_by_lane if alone else activate)(self.inner, x, out)
+        if x.shape[2] < FEW_LANES or x.shape[1] >= FEW_LANES:  # copying the weights pays for many observations
+            activate_by_lane(self.inner, x, out)
+        else:
+            activate(self.inner, x, out)
         return out
 
     def learn(self, x: FloatArray, model: IntArray, reward: FloatArray, rate: float) -> None:

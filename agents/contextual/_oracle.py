@@ -18,6 +18,7 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.errors import BadParameter, in_one_line
 from bandits.numerics.arrays import zeros
@@ -57,9 +58,13 @@ class Model:
         self.usable = False
         if len(self._values) < 2:
             return
-        self.usable = (error := self._fit(x, reward)) is None
+        error = self._fit(x, reward)
+        if error is None:
+            self.usable = True
+            return
+        # A fit on many copies of the rows tells an estimator that wants more data from one that can never be fitted.
         times = max(20, _ENOUGH // len(x))
-        if error is not None and self._fit(np.tile(x, (times, 1)), np.tile(reward, times)) is not None:
+        if self._fit(np.tile(x, (times, 1)), np.tile(reward, times)) is not None:
             raise BadParameter(f"oracle {text:.100} cannot be fitted: {in_one_line(error)}") from error
 
     def _fit(self, x: FloatArray, reward: FloatArray) -> Exception | None:
@@ -67,20 +72,22 @@ class Model:
         from sklearn.base import is_classifier
 
         try:
-            self._estimator = estimator = estimator_of(self._text)
+            estimator = estimator_of(self._text)
         except ValueError as error:  # a file can hold a text that no declaration has checked
             raise BadParameter(str(error)) from error
         seed_estimator(estimator, self._seed)
+        self._estimator = estimator
         self._classifies = is_classifier(estimator)
         if self._classifies and len(self._values) > _MOST_CLASSES:
             raise BadParameter(
                 f"oracle {self._text:.100} is a classifier, but rewards have more than {_MOST_CLASSES} values: use a "
                 "regressor"
             )
+        target = self._values.searchsorted(reward) if self._classifies else reward
         try:
             # most warnings are about the few rows of early rounds
             with warnings.catch_warnings(action="ignore"), reproducibly(self._seed):
-                estimator.fit(x, self._values.searchsorted(reward) if self._classifies else reward)
+                estimator.fit(x, target)
                 if not np.isfinite(self(x[:1])).all():
                     return ValueError("its prediction is not finite")
         except Exception as error:
@@ -101,12 +108,13 @@ _alive: WeakValueDictionary[Any, Model] = WeakValueDictionary()  # by their data
 
 
 class _Models:
-    """The models that were asked last. Being callable, it is not taken for a part of the agent's state."""
+    """Cache of the latest fit of each model. Being callable, it is not taken for a part of the agent's state."""
 
     def __init__(self) -> None:
         self._last: dict[tuple[int, int, int], tuple[int, Model]] = {}
 
     def __call__(self, oracle: Oracle, j: int, m: int, b: int) -> Model:
+        """Return replicate j of model m in lane b, fitted to as many rows as the schedule says."""
         n = int(oracle.fitted[m, b])
         if (j, m, b) not in self._last or self._last[j, m, b][0] != n:
             own = np.flatnonzero(oracle.model[: oracle.pulls[:, b].sum(), b] == m)[:n]
@@ -154,9 +162,12 @@ class Oracle:
         row = self.pulls.sum(axis=0)[lanes]
         model = action[lanes] if len(self.pulls) > 1 else 0 * lanes
         if (row >= len(self.reward)).any():
-            tables = self.features, self.reward, self.model, self.times
-            self.features, self.reward, self.model, self.times = (np.concatenate([a, np.zeros_like(a)]) for a in tables)
-        self.features[row, :, lanes], self.reward[row, lanes] = x[:, lanes].T, reward[lanes]
+            self.features = _doubled(self.features)
+            self.reward = _doubled(self.reward)
+            self.model = _doubled(self.model)
+            self.times = _doubled(self.times)
+        self.features[row, :, lanes] = x[:, lanes].T
+        self.reward[row, lanes] = reward[lanes]
         self.model[row, lanes] = model
         self.times[row, :, lanes] = np.broadcast_to(times, self.times.shape[1:])[:, lanes].T
         self.low[lanes] = np.minimum(self.low, reward)[lanes]
@@ -176,13 +187,19 @@ class Oracle:
         largest = np.select([self.high > self.low, self.high < self.low], [self.high, 0.0], self.high + 1.0)
         for b in range(out.shape[1]):
             rows = np.ascontiguousarray(x[:, :, b].T)
+            j = 0 if replicate is None else int(replicate[b])
             for m in range(len(self.pulls)):
-                model = self._models(self, 0 if replicate is None else int(replicate[b]), m, b)
+                model = self._models(self, j, m, b)
                 arms = slice(m, m + 1) if len(self.pulls) > 1 else slice(None)
                 if model.usable:
                     out[arms, b] = model(rows[arms] if len(rows) > 1 else rows)
                 else:
                     out[arms, b] = (model.total + largest[b]) / (model.count + 1)
+
+
+def _doubled(table: NDArray[Any]) -> NDArray[Any]:
+    """Return a table with room for as many rows again."""
+    return np.concatenate([table, np.zeros_like(table)])
 
 
 def refuse_with_oracle(oracle: str | None, **parameters: Any) -> None:
@@ -225,7 +242,8 @@ class OraclePolicy(LinearPolicy):
         refuse_with_oracle(oracle, ridge=ridge)
         if oracle is None and refit != REFIT:
             raise ValueError(f"refit={refit} applies only to an oracle: pass oracle=, or leave it out")
-        super().__init__(problem, streams, noise, 0 if oracle else copies, ridge=ridge, disjoint=disjoint, tie=tie)
+        regressions = 0 if oracle else copies
+        super().__init__(problem, streams, noise, regressions, ridge=ridge, disjoint=disjoint, tie=tie)
         if oracle is not None:
             shape = copies, models_of(problem, disjoint)[1], self.context.n_features
             self.oracle = Oracle(oracle, refit, shape, streams)

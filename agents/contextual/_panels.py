@@ -31,13 +31,13 @@ __all__ = [
 
 @inline
 def start(i: int) -> int:
-    """Where row i begins."""
+    """Return the offset of row i in a packed matrix."""
     return (i * (i + 1)) >> 1
 
 
 @inline
 def starts_of(i: int, d: int) -> Starts:
-    """Where the rows of a panel begin; the last of the d rows stands in for those beyond it."""
+    """Return the offsets of the rows of a panel; the last of the d rows stands in for those beyond it."""
     last = d - 1
     return (
         start(i), start(min(i + 1, last)), start(min(i + 2, last)), start(min(i + 3, last)),

@@ -137,7 +137,8 @@ class Ridge:
 
     def recompute(self, m: int, lanes: IntArray) -> None:
         """Compute inverse, theta and log_det of model m from its gram and moment, in these lanes: O(d^3)."""
-        for some in lanes[:, None] if self._wide else lanes[None]:
+        groups = lanes[:, None] if self._wide else lanes[None]  # one lane at a time, or all at once
+        for some in groups:
             gram = np.ascontiguousarray(self.gram[m][:, some])
             log_det = np.empty(some.size)
             lower, inverse = np.empty_like(gram), np.empty_like(gram)
@@ -148,7 +149,8 @@ class Ridge:
                 _panels.invert_factor(lower[:, 0], self.d, inverse[:, 0])
             else:
                 _packed.invert_factor(lower, self.d, inverse)
-            self.inverse[m][:, some], self.log_det[m, some] = inverse, log_det
+            self.inverse[m][:, some] = inverse
+            self.log_det[m, some] = log_det
 
     def squares(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' inverse x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
@@ -173,7 +175,8 @@ class Posterior(Ridge):
     def __init__(self, n_models: int, n_features: int, size: int, ridge: float) -> None:
         super().__init__(n_models, n_features, size, ridge)
         self.lower = self._identities(np.sqrt(ridge))
-        self._sample, self._drawn = zeros(self.theta.shape), [0, 0]  # the round and first replication that it is for
+        self._sample = zeros(self.theta.shape)
+        self._drawn = [0, 0]  # the round and the first replication that the sample is for
         if self._wide:  # lower^-1 moment, and the models that have changed since it was computed
             self._whitened = zeros(self.theta.shape)
             self._stale = np.ones((n_models, size), np.bool_)
@@ -205,13 +208,15 @@ class Posterior(Ridge):
         gram = np.ascontiguousarray(self.gram[m][:, lanes])
         lower = np.empty_like(gram)
         cholesky(gram, self.d, self.ridge, lower)
-        self.lower[m][:, lanes], self._drawn = lower, [0, 0]
+        self.lower[m][:, lanes] = lower
+        self._drawn = [0, 0]
         if self._wide:
             self._stale[m, lanes] = True
 
     def sample(self, t: int, v: float | FloatArray, stream: Stream) -> FloatArray:
         """Draw every model's parameter (d, M, B) for round t, or return it again to an agent that is asked again."""
-        if self._drawn != (now := [t, int(stream.key.first)]):
+        now = [t, int(stream.key.first)]
+        if self._drawn != now:
             self.draw(v * stream.normals(t, self.dimension), self._sample)
             self._drawn = now
         return self._sample
@@ -237,13 +242,14 @@ class FreshPosterior(Posterior):
 
     @staticmethod
     def is_wide(n_features: int) -> bool:
-        """Never."""
+        """Never: wide kernels would rotate each observation into the factor."""
         return False
 
 
 def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     """Factorise one model in every lane, ``lower lower' = gram``, both (n, B); either kernel gives the same bits."""
-    if d < (WIDE if gram.shape[1] < FEW_LANES else 3 * WIDE):
+    wide_from = WIDE if gram.shape[1] < FEW_LANES else 3 * WIDE  # many lanes keep the packed kernel faster for longer
+    if d < wide_from:
         _packed.cholesky(gram, d, ridge, lower)
         return
     factor = np.empty(len(gram))

@@ -102,7 +102,11 @@ class FeatureScales:
     def __init__(self, n_features: int, size: int) -> None:
         self.count = zeros(size)
         self.n_varying = zeros(size)
-        self.origin, self.unit, self.mean, self.squares, self.deviations = (zeros((n_features, size)) for _ in range(5))
+        self.origin = zeros((n_features, size))
+        self.unit = zeros((n_features, size))
+        self.mean = zeros((n_features, size))
+        self.squares = zeros((n_features, size))
+        self.deviations = zeros((n_features, size))
         self.scale = np.full((n_features, size), _INDICATOR)
         self._grown = np.zeros(size, np.bool_)
 
@@ -155,7 +159,7 @@ class Prior:
         self.is_set = np.zeros(models.log_det.shape, np.bool_)
 
     def renew(self, models: Ridge, scales: FeatureScales, lanes: IntArray) -> None:
-        """Replace it in these lanes, and solve their regressions again."""
+        """Replace the prior in these lanes, and solve their regressions again."""
         centre = self._pooled(models)[lanes]
         ones = np.ones(lanes.size)
         penalty = np.vstack([scales.settle(lanes), 0.0 * ones])
@@ -167,7 +171,8 @@ class Prior:
             change[rows == columns] += penalty - self.penalty[:, m, lanes]
             models.gram[m][:, lanes] += change
             models.moment[:, m, lanes] += POOLING * (centre * anchor - self.centre[m, lanes] * old)
-            self.penalty[:, m, lanes], self.anchor[:, m, lanes] = penalty, anchor
+            self.penalty[:, m, lanes] = penalty
+            self.anchor[:, m, lanes] = anchor
             models.recompute(m, lanes)
         self.centre[:, lanes] = centre
         self.is_set[:, lanes] = True

@@ -95,7 +95,9 @@ class TrainedNetwork:
         lanes = np.flatnonzero(seen)
         features, models, rewards = self.seen
         at = self.count[lanes] % len(rewards)
-        features[:, at, lanes], models[at, lanes], rewards[at, lanes] = x[:, lanes], model[lanes], reward[lanes]
+        features[:, at, lanes] = x[:, lanes]
+        models[at, lanes] = model[lanes]
+        rewards[at, lanes] = reward[lanes]
         self.count[lanes] += 1
         due = lanes[self.count[lanes] == self.next[lanes]]
         for n in np.unique(self.count[due]):
@@ -162,11 +164,12 @@ class NeuralPolicy(ScorePolicy):
     def _observation(self, action: IntArray) -> tuple[FloatArray, IntArray]:
         """Features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
         take(self._x, action, self._chosen)
-        return self._chosen, action if self._n_models > 1 else np.zeros_like(action)
+        model = action if self._n_models > 1 else np.zeros_like(action)
+        return self._chosen, model
 
 
 def power_of_two(x: FloatArray) -> FloatArray:
-    """The least one that is not below x > 0: dividing by it changes no digit."""
+    """Return the least power of two that is not below x > 0: dividing by it changes no digit."""
     fraction, exponent = np.frexp(x)
     power: FloatArray = np.ldexp(1.0, exponent - (fraction == 0.5))
     return power

@@ -81,7 +81,7 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
 
 @kernel
 def write_shared_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
-    """The same, and faster, where several arms share one model: x is (d, K, B)."""
+    """A faster `write_squares` for several arms that share one model: x is (d, K, B)."""
     d, n_arms, size = x.shape
     own = np.zeros(8 * d)
     totals = np.empty(8)

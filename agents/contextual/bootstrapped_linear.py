@@ -42,7 +42,7 @@ POISSON = np.array([0.36787944117144233 * sum(1 / math.factorial(i) for i in ran
 
 
 def resample(uniform: FloatArray, thresholds: FloatArray) -> IntArray:
-    """How many thresholds lie at or below each uniform."""
+    """Return bootstrap weights by inversion: the number of thresholds at or below each uniform."""
     return thresholds.searchsorted(uniform, side="right")
 
 
@@ -79,14 +79,16 @@ class BootstrappedLinear(OraclePolicy):
         self.replicates = replicates
         d, n = self.models.theta.shape[:2]
         self._per_replicate = n // replicates  # one model, or one for each arm
-        prior_sd = parameter_length(problem, None) if prior_sd is None else prior_sd
+        if prior_sd is None:
+            prior_sd = parameter_length(problem, None)
         if self.oracle is None:
             self.models.theta[:] = prior_sd * streams.agent.normals(0, d * n).reshape(d, n, streams.size)
             self.models.moment[:] = self.models.ridge * self.models.theta
         self._thresholds = POISSON if weights == "poisson" else DOUBLE_OR_NOTHING
         self._stream = streams.agent
         self._theta = np.empty((self._per_replicate, d, streams.size))
-        self._round, self._turn = 0, 0  # rewards that arrive in one round have turns
+        self._round = 0
+        self._turn = 0  # numbers the rewards that arrive in one round: each needs weights of its own
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         """Write the prediction of every arm by the regression drawn for this round."""
@@ -102,7 +104,8 @@ class BootstrappedLinear(OraclePolicy):
     def learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
         """Absorb one observation in each lane, in every regression as often as it drew."""
         own = action if self._per_replicate > 1 else np.zeros_like(action)
-        self._round, self._turn = t, self._turn + 1 if t == self._round else 0
+        self._turn = self._turn + 1 if t == self._round else 0
+        self._round = t
         uniforms = self._stream.uniforms(t, (self._turn + 1) * self.replicates)[-self.replicates :]
         counts = resample(uniforms, self._thresholds)
         if self.oracle is not None:

@@ -133,10 +133,16 @@ class SelfTuning(BulkPolicy):
         self.scales = FeatureScales(d, size)
         self.prior = Prior(self.models)
         self.pulls = zeros((n_models, size))
-        self.first, self.low, self.high, self.squares, self.span, self.radius = (zeros(size) for _ in range(6))
+        self.first = zeros(size)
+        self.low = zeros(size)
+        self.high = zeros(size)
+        self.squares = zeros(size)
+        self.span = zeros(size)
+        self.radius = zeros(size)
         self._stream = streams.agent
         self._x = empty((d, 1, size))
-        self._u = np.ones((d + 1, self.n_arms if context.per_arm else 1, size))
+        n_vectors = self.n_arms if context.per_arm else 1
+        self._u = np.ones((d + 1, n_vectors, size))
         self._chosen = np.ones((d + 1, size))
         self._ones = np.ones(size)
         self._reward = empty(size)
@@ -186,7 +192,7 @@ class SelfTuning(BulkPolicy):
         write_radius(self.squares, self._explained, self.prior.centre, scales.count, scales.n_varying, self.radius)
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
-        """The rounds are cut after each one in which `update` would renew the prior."""
+        """Learn from n rounds in blocks, each of which ends where `update` would renew the prior."""
         u = np.hstack([x, np.ones((len(x), 1))])
         done = 0
         if self.scales.count[0] == 0.0:
@@ -197,13 +203,17 @@ class SelfTuning(BulkPolicy):
         doubled = np.frexp(self.scales.count[0] + np.arange(1.0, len(x) + 1))[0] == 0.5
         while done < len(x):
             due = (doubled | (high - low > 2.0 * self.span[0]) | ~self.prior.is_set[-1, 0])[done:]
-            n, grown = self.scales.observe_rows(u[done : done + due.argmax() + 1] if due.any() else u[done:])
+            end = done + due.argmax() + 1 if due.any() else len(x)
+            n, grown = self.scales.observe_rows(u[done:end])
             rows = slice(done, done + n)
             done = done + n
             self.low[0] = low[done - 1]
             self.high[0] = high[done - 1]
             self.squares[0] = np.add.accumulate(np.append(self.squares[0], reward[rows] * reward[rows]))[-1]
-            self.pulls[:, 0] += np.bincount(action[rows], minlength=self.n_arms) if len(self.pulls) > 1 else n
+            if len(self.pulls) > 1:
+                self.pulls[:, 0] += np.bincount(action[rows], minlength=self.n_arms)
+            else:
+                self.pulls[0, 0] += n
             for m in self._add_all(u[rows], action[rows], reward[rows]):
                 self.models.recompute(m, FIRST)
                 if isinstance(self.models, Posterior):

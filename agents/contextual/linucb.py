@@ -64,11 +64,14 @@ class LinUCB(LinearPolicy):
     ) -> None:
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         check_at_least("alpha", alpha, 0, "it scales the confidence widths")
-        noise = NoiseLevel(problem, None, streams.size) if alpha is None and problem.reward_range else None
+        noise = None
+        if alpha is None and problem.reward_range:
+            noise = NoiseLevel(problem, None, streams.size)
         super().__init__(problem, streams, noise, ridge=ridge, disjoint=self.disjoint, tie=tie)
         if alpha is None:
             alpha = 1.0 + math.sqrt(0.5 * log(2.0 / delta))
-            alpha *= 1.0 if self.noise else self._scale(problem)
+            if not self.noise:
+                alpha *= self._scale(problem)
         self.alpha = alpha
 
     def _scale(self, problem: Problem) -> float:
@@ -80,7 +83,8 @@ class LinUCB(LinearPolicy):
         return max(scale, min(1.0, math.sqrt(self.models.ridge) * parameter_length(problem, None)))
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
-        self.optimistic(x, self.alpha * (self.noise.level if self.noise else 1.0), out)
+        level = self.noise.level if self.noise else 1.0
+        self.optimistic(x, self.alpha * level, out)
 
 
 @register_agent("linucb_disjoint", source="Li et al. (2010), Alg. 1")

@@ -109,5 +109,6 @@ class LogisticThompson(LinearPolicy):
         n_models = len(self.models.gram)
         inner_products(x, self.models.theta, self._predictions[:n_models])
         self.models.squares(x, self._squares[:n_models])
-        played = action if n_models > 1 else np.zeros_like(action), np.arange(action.size)
+        model = action if n_models > 1 else np.zeros_like(action)
+        played = (model, np.arange(action.size))
         return find_modes(self._predictions[played], self._squares[played], reward)

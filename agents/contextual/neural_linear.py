@@ -54,7 +54,9 @@ class NeuralLinear(NeuralPolicy):
         return self.linear.act(t, self.trained.network.units(self._x))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        reward = feedback.reward if self.linear.noise is None else self.linear.noise.centred(feedback.reward, seen)
+        reward = feedback.reward
+        if self.linear.noise is not None:
+            reward = self.linear.noise.centred(reward, seen)
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
         models = self.linear.models
         for lesson in self.trained.see(*self._observation(action), reward, seen):

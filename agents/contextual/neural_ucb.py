@@ -125,7 +125,7 @@ class NeuralUCB(NeuralPolicy):
         return self.largest_number(t, self.score(t, mean * self.trained.unit, self.scale * np.sqrt(square)))
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
-        """Score of every arm, (K, B), from its prediction and how far this may be off."""
+        """Score of every arm, (K, B), from its prediction and its confidence width."""
         return mean + width
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -147,5 +147,5 @@ class NeuralThompson(NeuralUCB):
     """NeuralTS: neural Thompson sampling, with posterior variances from the network's gradient."""
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
-        """A draw for every arm, (K, B)."""
+        """Draw a score for every arm, (K, B)."""
         return mean + width * self._stream.normals(t, len(mean))

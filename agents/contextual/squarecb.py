@@ -104,8 +104,11 @@ class SquareCB(OraclePolicy):
         check_at_least("regression_regret", regression_regret, 0)
         check_within("delta", delta, "(0, 1)", "it is a probability of failure")
         unknown = gamma is None and regression_regret is None
-        refuse_with_oracle(oracle, scale=scale if unknown else None)
-        noise = NoiseLevel(problem, scale, streams.size) if unknown and oracle is None else None
+        noise = None
+        if unknown:
+            refuse_with_oracle(oracle, scale=scale)
+            if oracle is None:
+                noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, ridge=ridge, disjoint=disjoint, oracle=oracle, refit=refit)
         self._anytime = unknown
         self._probabilities = np.empty_like(self._scores)
@@ -118,6 +121,7 @@ class SquareCB(OraclePolicy):
         self._gamma = np.full(streams.size, float(self.gamma))
 
     def _theory(self, problem: Problem, regret: float | None, delta: float, scale: float | None) -> float:
+        """Return the theorem's gamma, for a regression regret that is given or else bounded for ridge regression."""
         square = float(noise_scale(problem, scale).max()) ** 2
         horizon = known_horizon(problem, "to choose gamma", "pass gamma=")
         ridge = self.models.ridge

@@ -70,6 +70,22 @@ def test_the_regression_and_the_radius_are_those_of_the_formulas():
     assert player._scores[:, 0] + reward[0] == pytest.approx([mean + radius * width for mean, width in expected])
 
 
+def test_thompson_scores_are_a_draw_with_half_the_radius():
+    """Its regression and its radius are those of the test above. With V = L L', a draw is theta + v L'^-1 z."""
+    player, _ = play("lin_ts_auto", *linear(128, 3))
+    player.act(129, np.repeat([[0.3], [-2.0], [1.0]], 2, axis=1))
+    normals = Streams(1, 2).agent.normals(129, 12)[:, 0].reshape(3, 4)
+    expected = []
+    for arm, z in enumerate(normals):
+        gram = np.zeros((4, 4))
+        gram[np.tril_indices(4)] = player.models.gram[arm, :, 0]
+        gram += np.tril(gram, -1).T
+        theta = np.linalg.solve(gram, player.models.moment[:, arm, 0])
+        draw = theta + player.radius[0] / 2 * np.linalg.solve(np.linalg.cholesky(gram).T, z)
+        expected.append(player._u[:, 0, 0] @ draw)
+    assert player._scores[:, 0] == pytest.approx(expected)
+
+
 @BOTH
 @pytest.mark.parametrize("rare", [1.0, -35.0])
 def test_it_finds_the_best_arm_where_rewards_or_losses_are_rare(name, rare):

@@ -76,6 +76,7 @@ def test_a_text_sets_no_path_at_any_depth(text):
         ("GridSearchCV(Ridge(), {'solver': {'svd'}})", "only estimators and literals"),
         ("Ridge(alpha=mutual_info_regression([[1]], [1], n_jobs=9))", "may not call"),
         ("Ridge(alpha=np.add([1], [2]))", "only with numbers"),
+        ("RidgeCV(np.logspace(0, 1, 10_000_000_000))", "more than 1,000 points"),
         ("BaggingRegressor(" * 8 + "Ridge()" + ")" * 8, "more than 8 deep"),
         ("Ridge(alpha=" + "-" * 900 + "1)", "more than 32 levels"),
         ("a" + ".a" * 2000, "more than 32 levels"),
@@ -159,6 +160,7 @@ def test_a_saved_policy_passes_the_same_list(where, tmp_path, monkeypatch):
 
 
 def test_splitters_distributions_and_ranges_are_stored():
+    assert text_of("sklearn.linear_model.RidgeCV(np.logspace(0, 1, 2))") == "RidgeCV(alphas=[1.0, 10.0])"
     assert text_of(RidgeCV(cv=RepeatedKFold(n_splits=2))) == "RidgeCV(cv=RepeatedKFold(n_splits=2))"
     search = RandomizedSearchCV(Ridge(), {"alpha": stats.loguniform(0.01, b=1), "max_iter": range(1, 3)})
     grid = "{'alpha': scipy.stats.loguniform(0.01, b=1), 'max_iter': [1, 2]}"

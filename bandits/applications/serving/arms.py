@@ -19,7 +19,7 @@ class Absence:
     """Sleeping arms: lets an agent choose without some arms.
 
     Args:
-        problem: What is played.
+        problem: The policy's problem.
         build: Builds an agent that knows nothing yet, for another problem.
 
     Raises:
@@ -46,7 +46,7 @@ class Absence:
         return listed
 
     def choose(self, agent: Any, t: int, context: Any, absent: Iterable[int]) -> Any:
-        """What the agent would choose in round t without these arms; it learns nothing of it."""
+        """Return the agent's choice in round t without these arms. A twin is asked, so the agent does not change."""
         listed = self.mark(absent)
         knowledge = take(agent).items()  # not its switches, which say whether arms can be away
         put({path: value for path, value in knowledge if _is_state(value)}, self._twin)
@@ -57,7 +57,7 @@ class Absence:
 
 
 def with_more_arms(problem: Problem, n_arms: int) -> Problem:
-    """The problem with more arms, of which it says as much as of the others.
+    """Return the problem with more arms, described as the others are.
 
     Raises:
         BadParameter: There are not more, or the problem says something of each arm.
@@ -79,14 +79,16 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
         raise BadParameter(
             "cannot add arms when noise_sd differs between arms: declare a new problem, with noise_sd for all arms"
         )
-    names = problem.arm_names and (*problem.arm_names, *(f"arm {k}" for k in range(problem.n_arms, n_arms)))
-    return dataclasses.replace(
-        problem, n_arms=int(n_arms), arm_names=names, noise_sd=None if noise is None else np.full(n_arms, noise[0])
-    )
+    if noise is not None:
+        noise = np.full(n_arms, noise[0])
+    names = problem.arm_names
+    if names:
+        names = (*names, *(f"arm {k}" for k in range(problem.n_arms, n_arms)))
+    return dataclasses.replace(problem, n_arms=int(n_arms), arm_names=names, noise_sd=noise)
 
 
 def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, NDArray[Any]]:
-    """Arrays of an agent in the shapes of one with more arms, whose last entries stay as they are there.
+    """Pad an agent's arrays to the shapes of an agent with more arms, with the entries that this one has.
 
     Raises:
         UnsupportedProblem: One of them has another shape altogether.

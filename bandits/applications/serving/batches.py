@@ -7,11 +7,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
+from itertools import repeat
 from typing import Any, NamedTuple, TypeVar
 
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.alignment import aligned
 from ...protocol import FloatArray, IntArray, Problem
 from .observed import arms_of, check_reward, check_whole, context_of, observed, repeated, spent
 from .rows import Rows
@@ -30,7 +32,7 @@ class Choices(NamedTuple):
 
 @dataclass(frozen=True)
 class Requests:
-    """So many requests, with their contexts: (n, d) or (n, d, K), or None."""
+    """A batch of n requests, with their contexts: (n, d) or (n, d, K), or None."""
 
     n: int
     contexts: FloatArray | None
@@ -40,7 +42,9 @@ class Requests:
 
     def __iter__(self) -> Iterator[FloatArray | None]:
         """Each context as the agent gets it."""
-        return (None if self.contexts is None else repeated(self.contexts[i]) for i in range(self.n))
+        if self.contexts is None:
+            return repeat(None, self.n)
+        return map(repeated, self.contexts)
 
 
 class Outcomes(NamedTuple):
@@ -59,17 +63,30 @@ def contexts_of(rows: Rows, problem: Problem, given: Contexts, expected: int | N
             raise BadParameter("the problem has contexts: pass one for each request, as an array or a data frame")
         fixed = context_of(problem, None)
         n = int(given)
-        return Requests(n, None if fixed is None else np.broadcast_to(fixed[..., 0], (n, *fixed.shape[:-1])))
+        if fixed is None:
+            return Requests(n, None)
+        return Requests(n, np.broadcast_to(fixed[..., 0], (n, *fixed.shape[:-1])))
     if problem.context is None:
         instead = "the number of requests" if expected is None else "None"
         raise BadParameter(f"the problem has no context: pass {instead} as contexts, got a {type(given).__name__}")
     if isinstance(given, np.ndarray) and given.dtype != object and given.ndim != 2 + problem.context.per_arm:
-        axes = f"{problem.context.n_features}{f', {problem.n_arms}' * problem.context.per_arm}"
+        axes = str(problem.context.n_features)
+        if problem.context.per_arm:
+            axes += f", {problem.n_arms}"
         raise BadParameter(f"contexts must have the shape (n, {axes}) for n requests, got {given.shape}")
     contexts = rows.contexts(given)
     if expected not in (None, len(contexts)):
         raise BadParameter(f"contexts must have an entry for each of {expected:,} rounds, got {len(contexts):,}")
     return Requests(len(contexts), contexts)
+
+
+def by_index(**arguments: Any) -> list[Any]:
+    """Return the arguments, with all pandas objects among them in the row order of the first of these."""
+    indexed = [name for name, value in arguments.items() if hasattr(value, "iloc")]
+    if len(indexed) < 2:  # so a service needs no pandas
+        return list(arguments.values())
+    index = arguments[indexed[0]].index
+    return [aligned(value, index, name, indexed[0]) for name, value in arguments.items()]
 
 
 def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
@@ -84,7 +101,7 @@ def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[
 
 
 def rounds_of(t: Any) -> list[Any]:
-    """Rounds, of which none is named twice."""
+    """Return the rounds as a list; refuse one that is named twice."""
     rounds = _entries("t", t)
     with suppress(TypeError):  # what is no number is refused as a round
         if len({*rounds}) < len(rounds):
@@ -111,7 +128,9 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
 
     def more(name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool) -> list[FloatArray | None]:
         entries = [None] * n if given is None else _entries(name, given, n)
-        return each(name, partial(convert, problem), arms, entries) if needed or given is not None else entries
+        if given is None and not needed:
+            return entries
+        return each(name, partial(convert, problem), arms, entries)
 
     shows_more = problem.n_places is not None or problem.observation_sd is not None
     shown = more("observations", observed, observations, shows_more)

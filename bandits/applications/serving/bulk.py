@@ -7,10 +7,11 @@ from typing import Any
 
 import numpy as np
 
+from ...interfaces import SupportsBulkRequests, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.consecutive_rounds import consecutive_rounds
 from ...numerics.streams import Streams
-from ...protocol import Abilities, Problem, method
+from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from .chances import ELSEWHERE
@@ -29,9 +30,11 @@ class Bulk:
 
     @classmethod
     def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
-        """None for other agents, also for users' subclasses, and for problems whose rounds are more than a reward."""
+        """Return the fast path of an agent; None for users' classes, and if feedback is more than a reward."""
         plain = problem.n_places is None and problem.budgets is None and problem.observation_sd is None
-        return cls(agent, seed) if plain and spec.built_in and method(agent, "for_requests") else None
+        if plain and spec.built_in and supports(agent, SupportsBulkRequests):
+            return cls(agent, seed)
+        return None
 
     def chooses(self, n: int) -> bool:
         """Whether `choose` and `probabilities` can make so many choices, and gain by it."""
@@ -51,7 +54,7 @@ class Bulk:
         return arms
 
     def probabilities(self, problem: Problem, t: int, contexts: FloatArray, draws: int) -> FloatArray:
-        """What `Chances.of_each` returns; ``draws`` is 1 if they are exact."""
+        """Return the probabilities (n, K) in round t, as `Chances.of_each` does; ``draws`` is 1 if they are exact."""
         found = np.zeros((len(contexts), problem.n_arms))
         name = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))

@@ -42,7 +42,8 @@ class Cells:
             for name, parts in self.columns.items()
             if name not in numbers
         ]
-        self._repeated = [(i, at) for i, s in enumerate(table.sources) if (at := self.columns[s.column][s]) != i]
+        positions = (self.columns[source.column][source] for source in table.sources)
+        self._repeated = [(i, at) for i, at in enumerate(positions) if at != i]
         self._encode: Encode | None = None
 
     def values(self, cells: Mapping[str, Sequence[Any]], warn: Warn) -> FloatArray:
@@ -93,7 +94,9 @@ def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: 
     """Set the indicator of each row's word; ``at`` has its position for each word of the table."""
     found = [at.get(cell, -1) if isinstance(cell, str) else -1 for cell in cells]
     for row, i in enumerate(found):
-        if i < 0 and (i := _position(cells[row], at)) < 0:
+        if i < 0:
+            i = _position(cells[row], at)
+        if i < 0:
             known = ", ".join(map(repr, at))
             warn(f"word {name}", f"column '{name}' is {_tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
         else:
@@ -113,16 +116,18 @@ def _position(cell: Any, at: Mapping[Any, int]) -> int:
 
 def _column(name: str, cells: Sequence[Any], length: int | None) -> FloatArray:
     """Cells as finite numbers, (n, 1), or as lists of them, (n, length)."""
-    numbers = _finite(cells, (len(cells),) if length is None else (len(cells), length))
-    return (
-        np.array([_numbers(name, cell, length) for cell in cells])
-        if numbers is None
-        else numbers.reshape(len(cells), -1)
-    )
+    numbers = _finite(cells, (len(cells), *_shape_of_cell(length)))
+    if numbers is None:
+        return np.array([_numbers(name, cell, length) for cell in cells])
+    return numbers.reshape(len(cells), -1)
+
+
+def _shape_of_cell(length: int | None) -> tuple[int, ...]:
+    return () if length is None else (length,)
 
 
 def _finite(cells: Any, shape: tuple[int, ...]) -> FloatArray | None:
-    """The fast way, for cells that are all finite numbers; None if they are not."""
+    """Convert cells at once if they are all finite numbers; else return None."""
     with suppress(TypeError, ValueError):
         numbers = np.asarray(cells)
         if numbers.dtype.kind in "biuf" and numbers.shape == shape and np.isfinite(numbers).all():
@@ -136,7 +141,7 @@ def _numbers(name: str, cell: Any, length: int | None) -> list[float]:
         return [float(cell)]
     with suppress(TypeError, ValueError):
         numbers = np.asarray(YES.get(cell.strip().lower(), cell) if isinstance(cell, str) else cell)
-        if numbers.dtype.kind in "biufO" and numbers.shape == (() if length is None else (length,)):
+        if numbers.dtype.kind in "biufO" and numbers.shape == _shape_of_cell(length):
             numbers = numbers.astype(np.float64)
             if np.isfinite(numbers).all():
                 return list(numbers.ravel().tolist())
@@ -160,7 +165,9 @@ def _angles(name: str, cell: Any) -> dict[str, float]:
 
 def _tidy(cell: Any) -> str:
     """A cell as the text that a table has for it."""
-    return "" if _is_empty(cell) else re.sub(SPACES, " ", unicodedata.normalize("NFC", as_text(cell))).strip()
+    if _is_empty(cell):
+        return ""
+    return re.sub(SPACES, " ", unicodedata.normalize("NFC", as_text(cell))).strip()
 
 
 def _is_empty(cell: Any) -> bool:

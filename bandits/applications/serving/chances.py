@@ -13,7 +13,7 @@ from ...protocol import Abilities
 from ...simulation.state import is_deterministic, leaves
 from .batches import Requests
 
-ELSEWHERE = 2**31  # the first of the replications whose random numbers nobody plays with
+ELSEWHERE = 2**31  # the first of the replications whose random numbers no simulation or policy uses
 
 
 class Chances:
@@ -21,7 +21,7 @@ class Chances:
 
     Args:
         agent: The agent. It is only asked, but with other random numbers: let it be one that does not play.
-        streams: Where its random numbers come from.
+        streams: Its random streams.
     """
 
     def __init__(self, agent: Any, streams: Streams) -> None:
@@ -38,13 +38,15 @@ class Chances:
             exact: FloatArray = getattr(self._agent, self._name)[:, 0]
             return np.asarray(exact / exact.sum())
         counts: FloatArray = np.zeros(n_arms)
-        for i in range(1 if self.exact else draws):
+        if self.exact:
+            draws = 1
+        for i in range(draws):
             self._move(ELSEWHERE + skipped + i)
             counts[self._agent.act(t, context)[..., 0]] += 1.0
-        return np.asarray(counts / (1 if self.exact else draws))
+        return np.asarray(counts / draws)
 
     def of_each(self, t: int, requests: Requests, n_arms: int, draws: int) -> FloatArray:
-        """The same for each request, (n, K), with draws of its own."""
+        """Probability of each arm for each request, (n, K); each request has draws of its own."""
         if self.exact and requests.contexts is None:
             return np.tile(self.of(t, None, n_arms, draws), (len(requests), 1))
         rows = [self.of(t, seen, n_arms, draws, i * draws) for i, seen in enumerate(requests)]

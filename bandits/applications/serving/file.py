@@ -41,7 +41,8 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
     data = io.BytesIO()
     np.savez(data, **members)
     try:
-        disk, target = Disk(), Path(path).resolve()  # a link stays one
+        disk = Disk()
+        target = Path(path).resolve()  # a link stays one
         remove_leftovers(target.parent, target.name)
         disk.write(target, data.getvalue())
         disk.settle()
@@ -50,7 +51,7 @@ def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays
 
 
 def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
-    """Facts and arrays of a file.
+    """Return the metadata and the arrays of a file.
 
     Raises:
         PolicyFileError: It cannot be read, is damaged, or holds no policy.

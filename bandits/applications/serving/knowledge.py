@@ -25,13 +25,15 @@ FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}} 
 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
-    """Everything that an agent keeps, or only what has a public name. Arrays are its own, not copies."""
+    """Return an agent's state, or only the attributes with public names. Arrays are its own, not copies."""
     known = {path: leaf.value for path, leaf in _leaves(agent).items()}
-    return {path: value for path, value in known.items() if "/_" not in f"/{path}"} if public else known
+    if not public:
+        return known
+    return {path: value for path, value in known.items() if "/_" not in f"/{path}"}
 
 
 def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
-    """What a file says of the paths that are there, which may have had other names when it was written.
+    """Return the saved state under today's paths, which may have had other names when it was written.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
@@ -42,7 +44,7 @@ def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
 
 
 def put(known: Mapping[str, Any], agent: Agent) -> None:
-    """Let an agent know what another one does, as far as it has these paths.
+    """Restore a state in an agent, as far as it has these paths.
 
     Paths are looked for among those that `take` finds, and never by a name that a file gives: that could lead out of
     the agent.
@@ -88,12 +90,12 @@ def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None
 
 
 def is_array(value: Any) -> bool:
-    """Whether it can be an array of a file."""
+    """Whether a value can be an array of a file."""
     return isinstance(value, np.ndarray | np.generic) and not value.dtype.hasobject
 
 
 def is_plain(value: Any) -> bool:
-    """Whether it can be written as text, and read back as it was."""
+    """Whether a value can be written as text, and read back as it was."""
     return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
 
 
@@ -127,5 +129,5 @@ def _kind(array: np.ndarray[Any, Any]) -> tuple[Any, ...]:
 
 
 def _bits(array: np.ndarray[Any, Any]) -> np.ndarray[Any, Any]:
-    """The same memory as whole numbers, in which NaN equals NaN."""
+    """View floats as unsigned integers, so that NaN equals NaN."""
     return array.view(f"u{array.itemsize}") if array.dtype.kind == "f" else array

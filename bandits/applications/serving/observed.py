@@ -22,10 +22,14 @@ def check_whole(name: str, value: Any, least: int) -> None:
 
 
 def check_reward(problem: Problem, reward: Any) -> None:
-    """Refuse what is no number in the problem's range; of a list, that is the range of one place, and any will do."""
-    low, high = problem.reward_range if problem.reward_range and problem.n_places is None else (-math.inf, math.inf)
-    if problem.family is not None:
-        low = max(low, (problem.family == "pareto" and problem.family_parameter) or 0.0)
+    """Refuse a reward that is no number in the problem's range."""
+    low, high = -math.inf, math.inf
+    if problem.reward_range and problem.n_places is None:  # of a slate, it is the range of one position
+        low, high = problem.reward_range
+    if problem.family == "pareto":
+        low = max(low, problem.family_parameter or 0.0)
+    elif problem.family is not None:
+        low = max(low, 0.0)
     number = np.ndim(reward) == 0 and isinstance(reward, SupportsFloat) and math.isfinite(reward)
     if not number or not low <= reward <= high:
         raise BadParameter(f"reward must be a number in [{low:g}, {high:g}], got {reward!r}")
@@ -49,21 +53,23 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
     if context is None and facts.features is not None:
         context = facts.features[..., 0]
     shape = (facts.n_features, problem.n_arms) if facts.per_arm else (facts.n_features,)
-    features = None if context is None else _floats(context, "context must be an array of numbers")
-    if features is None or features.shape != shape:
-        raise BadParameter(f"context must have the shape {shape}, got {'none' if features is None else features.shape}")
+    if context is None:
+        raise BadParameter(f"context must have the shape {shape}, got none")
+    features = _floats(context, "context must be an array of numbers")
+    if features.shape != shape:
+        raise BadParameter(f"context must have the shape {shape}, got {features.shape}")
     if not (np.abs(features) <= _MOST).all():
         raise BadParameter(f"context holds NaN or a number beyond {_MOST:g}: remove that feature, or scale it")
     return repeated(features)
 
 
 def repeated(values: ArrayLike) -> NDArray[Any]:
-    """The same for each replication: an agent plays at least two."""
+    """Repeat values along a new last axis of replications: an agent plays at least two."""
     return np.repeat(np.asarray(values)[..., None], MIN_LANES, axis=-1)
 
 
 def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
-    """The arm that a service has shown, or the list of arms."""
+    """The arm that a service has shown, or the slate."""
     if problem.n_places is None:
         if arm not in range(problem.n_arms):
             raise BadParameter(f"arm must be a whole number from 0 to {problem.n_arms - 1}, got {arm!r}")
@@ -84,15 +90,16 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
     """Observations as the agent gets them.
 
     Args:
-        problem: What is played.
-        arm: The arm that was shown, or the list.
-        observations: What each arm showed, (K,), where one arm shows others; what each place of a list showed, (M,),
-            with None or NaN where nobody looked; else None.
+        problem: The policy's problem.
+        arm: The arm that was shown, or the slate.
+        observations: Side observations, (K,); or the feedback at each position of a slate, (M,), with None or NaN
+            where it was not examined; else None.
 
     Returns:
-        The same, with 0 for arms that the one played does not show.
+        The observations, with 0 for arms that the one played does not show.
     """
-    levels, places = problem.observation_sd, problem.n_places
+    levels = problem.observation_sd
+    places = problem.n_places
     if places is None and (observations is None) != (levels is None):
         raise BadParameter("observations must be given if the problem has side observations, and only then")
     if observations is None:
@@ -110,7 +117,7 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
                 f"observations must have one entry for each of {places} positions, in [{low:g}, {high:g}] or None, got "
                 f"{observations!r:.80}"
             )
-        return np.where(np.array(arm) >= 0, values, np.nan)  # nobody sees an empty place
+        return np.where(np.array(arm) >= 0, values, np.nan)  # an empty position is not examined
     assert levels is not None  # or else observations would be None
     if values.shape != (problem.n_arms,):
         raise BadParameter(
@@ -124,7 +131,7 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
 
 
 def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
-    """What a round has spent of each budget, (D,); None if there are no budgets. To skip a round costs nothing."""
+    """Return the costs of a round, (D,); None if there are no budgets. To skip a round costs nothing."""
     if problem.budgets is None:
         if costs is not None:
             raise BadParameter(

@@ -22,14 +22,15 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ...errors import BadParameter, PolicyFileError, in_one_line
+from ...interfaces import SupportsLeadingArm, SupportsPhases, SupportsRecommendation, SupportsWatch, supports
 from ...numerics.arrays import FloatArray
 from ...numerics.streams import STREAM_VERSION, Streams
-from ...protocol import Abilities, Problem, method
+from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from ...version import __version__
 from .arms import with_more_arms, with_room
-from .batches import Choices, Contexts, Requests, contexts_of, logged_arms, outcomes_of, rounds_of
+from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
 from .chances import Chances
 from .file import read, write
 from .knowledge import FORMER_DEFAULTS, difference, is_array, is_plain, put, renamed, take
@@ -91,6 +92,7 @@ class Policy(ServedAgent):
         check_whole("seed", seed, 0)
         if horizon is not None:
             check_whole("horizon", horizon, 1)
+            horizon = int(horizon)
         check_whole("most_waiting", most_waiting, 1)
         if not isinstance(agent, Spec) or agent.kind != "agent":
             raise BadParameter(f"the first argument must be an agent, declared with agent(...), got {agent!r:.80}")
@@ -98,7 +100,7 @@ class Policy(ServedAgent):
             raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem.label}")
         stated: Problem = problem.build(Streams(seed, MIN_LANES)).problem if isinstance(problem, Spec) else problem
         check(agent, stated)
-        super().__init__(agent, stated, None if horizon is None else int(horizon), int(seed), int(most_waiting))
+        super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
     def act(self, context: ArrayLike | Row | None = None, *, arm: Any = None, absent: Iterable[int] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget has no unit left, that is the last arm: skip the round.
@@ -164,6 +166,7 @@ class Policy(ServedAgent):
         Each argument has an entry for each round, as `update` takes it. Linear agents learn all in one step, which
         changes the last bits of their estimates.
         """
+        t, rewards, observations, costs = by_index(t=t, rewards=rewards, observations=observations, costs=costs)
         rounds = rounds_of(t)
         arms = self._pending_arms(rounds)
         self._learn_many(rounds, arms, outcomes_of(self.problem, arms, rewards, observations, costs))
@@ -178,6 +181,8 @@ class Policy(ServedAgent):
     ) -> None:
         """Warm start from n logged rounds, as ``act(context, arm=arm)`` and `update` do; if one is refused, from none.
 
+        Arguments that are pandas objects are matched by their index, as they are in `update_many`.
+
         Args:
             contexts: As for `act_many`; None if there are none.
             arms: The arms that were shown, 0..K-1: (n,), or (n, M) for slates.
@@ -186,12 +191,17 @@ class Policy(ServedAgent):
             costs: As for `update_many`.
         """
         self._check_learns_from_others("learn")
+        contexts, arms, rewards, observations, costs = by_index(
+            contexts=contexts, arms=arms, rewards=rewards, observations=observations, costs=costs
+        )
         shown = logged_arms(self.problem, arms)
-        requests = contexts_of(self._rows, self.problem, len(shown) if contexts is None else contexts, len(shown))
+        if contexts is None:
+            contexts = len(shown)
+        requests = contexts_of(self._rows, self.problem, contexts, len(shown))
         self._learn_logged(requests, shown, outcomes_of(self.problem, shown, rewards, observations, costs))
 
     def with_arms(self, n_arms: int) -> Policy:
-        """The same policy with more arms: it knows what it knew of the others, and nothing of the new ones.
+        """Return a copy with more arms: it knows what it knew of the others, and nothing of the new ones.
 
         Raises:
             BadParameter: There are not more, or the problem or a round that waits for its reward says too much of each.
@@ -214,11 +224,9 @@ class Policy(ServedAgent):
         check_whole("horizon", horizon, 1)
         new_money = budgets_of(budget)
         budgets = self.problem.budgets
-        if self.left is None or budgets is None or len(new_money) != len(budgets):
-            raise BadParameter(
-                f"budget must have one entry for each of the problem's {0 if budgets is None else len(budgets)} "
-                f"budgets, got {budget!r:.80}"
-            )
+        n = 0 if budgets is None else len(budgets)
+        if self.left is None or budgets is None or len(new_money) != n:
+            raise BadParameter(f"budget must have one entry for each of the problem's {n} budgets, got {budget!r:.80}")
         problem = dataclasses.replace(self.problem, budgets=budgets - self.left + new_money)  # with what was spent
         new = self._changed(problem, self.t + horizon)
         new.left = new_money
@@ -246,8 +254,8 @@ class Policy(ServedAgent):
         if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
             names = self.problem.arm_names or world.problem.arm_names
             self._start(dataclasses.replace(self.problem, arm_names=names, preparation=world.problem.preparation))
-        if Abilities.of(self._agent).shares_items and (watch := method(world, "watch")):
-            watch(self._agent)
+        if Abilities.of(self._agent).shares_items and supports(world, SupportsWatch):
+            world.watch(self._agent)
         rescaled = self._rows.rescaler(world.problem, environment.label)
         rewards = np.empty(rounds)
         for i in range(rounds):
@@ -262,19 +270,21 @@ class Policy(ServedAgent):
     @property
     def phases(self) -> Sequence[int]:
         """Rounds of each phase, if the agent looks at rewards at their ends only; else empty."""
-        phases = getattr(self._agent, "phases", ())
-        return tuple(phases) if isinstance(phases, list | tuple) else ()
+        return tuple(self._agent.phases) if supports(self._agent, SupportsPhases) else ()
 
     def answer(self) -> int | None:
         """The arm that the agent recommends; None while it is undecided, or if it never gives an answer."""
-        arm = int(answer()[0]) if (answer := method(self._agent, "answer")) else -1
+        if not supports(self._agent, SupportsRecommendation):
+            return None
+        arm = int(self._agent.answer()[0])
         return None if arm < 0 else arm
 
     def leading(self) -> int | None:
         """The arm that looks best so far, if you must stop before the agent is sure; None if it never answers."""
         arm = self.answer()
-        leading = method(self._agent, "leading")
-        return int(leading()[0]) if arm is None and leading else arm
+        if arm is None and supports(self._agent, SupportsLeadingArm):
+            return int(self._agent.leading()[0])
+        return arm
 
     @property
     def exact(self) -> bool:
@@ -290,9 +300,8 @@ class Policy(ServedAgent):
         if draws < 1:
             raise BadParameter(f"draws must be at least 1, got {draws}")
         seen = self._rows.context(context)
-        found: FloatArray = self._probabilities_many(Requests(1, None if seen is None else seen[None, ..., 0]), draws)[
-            0
-        ]
+        contexts = None if seen is None else seen[None, ..., 0]
+        found: FloatArray = self._probabilities_many(Requests(1, contexts), draws)[0]
         return found
 
     def probabilities_many(self, contexts: Contexts, *, draws: int = 100) -> FloatArray:
@@ -330,7 +339,7 @@ class Policy(ServedAgent):
 
     @classmethod
     def load(cls, path: str | os.PathLike[str], *, encoder: Any = None) -> Policy:
-        """Read what `save` wrote. Nothing in the file is executed.
+        """Read what `save` wrote. Nothing in the file is executed, and an oracle's text must pass the allow-list.
 
         Args:
             path: The file.

@@ -9,8 +9,9 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
+from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...problem import Preparation, Source, lists_of
-from ...protocol import Context, Problem, method
+from ...protocol import Context, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec, plain
 
@@ -31,7 +32,9 @@ def described(problem: Problem) -> dict[str, Any]:
     context = {field.name: getattr(problem.context, field.name) for field in dataclasses.fields(Context)}
     if context["features"] is not None:
         context["features"] = context["features"][..., :1]
-    table = None if problem.preparation is None or problem.context.per_arm else problem.preparation()
+    table = None
+    if problem.preparation is not None and not problem.context.per_arm:
+        table = problem.preparation()
     if table is not None and len(table.sources) + table.intercept == problem.context.n_features:  # else it was replaced
         facts["preparation"] = {name: getattr(table, name).tolist() for name in _FIGURES} | {
             "sources": [list(source) for source in table.sources],
@@ -64,7 +67,9 @@ def _from_json(name: str, value: Any) -> Any:
         return value
     if name == "arm_groups":
         return np.array(value, dtype=np.int64)
-    return np.array(value, dtype=np.float64) if name in (*_ARRAYS, "features") else tuple(value)
+    if name in (*_ARRAYS, "features"):
+        return np.array(value, dtype=np.float64)
+    return tuple(value)
 
 
 def check(agent: Spec, problem: Problem) -> None:
@@ -101,7 +106,8 @@ def check(agent: Spec, problem: Problem) -> None:
         raise BadParameter(f"a problem needs at least 1 arm, got n_arms={problem.n_arms}")
     if problem.n_items is not None and problem.n_items < 1:
         raise BadParameter(f"a problem needs at least 1 item, got n_items={problem.n_items}")
-    n, places = problem.n_arms, problem.n_places
+    n = problem.n_arms
+    places = problem.n_places
     if places is not None and not 1 <= places <= n:
         raise BadParameter(f"n_places, the slate size, must be from 1 to n_arms={n}, got {places}")
     if problem.lists is not None:
@@ -124,12 +130,12 @@ def check(agent: Spec, problem: Problem) -> None:
 
 def check_training(environment: Spec, world: Any, problem: Problem) -> None:
     """Refuse an environment, built as ``world``, on which a policy for this problem cannot be trained."""
-    if method(world, "refuse"):
+    if supports(world, SupportsRejection):
         raise BadParameter(
             f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
             "policy on its rows with learn(contexts, arms, rewards)"
         )
-    if method(world, "renewed"):
+    if supports(world, SupportsMortalArms):
         raise BadParameter(
             f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
             "with fixed arms"

@@ -143,22 +143,24 @@ class Rows:
         return {name: [row[name] for row in rows] for name in self._columns}
 
     def _renamed(self, cells: dict[Any, Any]) -> dict[Any, Any]:
-        """The same, also under the policy's names where these differ in letter case, spaces or underscores."""
+        """Add cells under the policy's names, where these differ only in letter case, spaces or underscores."""
         if self._columns.keys() <= cells.keys():
             return cells
         alike = {_folded(name): value for name, value in cells.items()}
         return {name: alike[_folded(name)] for name in self._columns if _folded(name) in alike} | cells
 
     def _as_array(self, given: Any) -> FloatArray | None:
-        """What is given as a valid context (d,); None if it is none."""
+        """Return the input as a context (d,); None if it is no valid one."""
         with suppress(BadParameter):
             if (seen := context_of(self._problem, given)) is not None:
                 return seen[:, 0]
         return None
 
     def _advice(self) -> str:
-        names = [f"{name!r}: ..." for name in self._columns]
-        return f"Pass a raw row as {{{', '.join(names[:5])}{', ...' * (len(names) > 5)}}}"
+        entries = [f"{name!r}: ..." for name in self._columns]
+        if len(entries) > 5:
+            entries[5:] = ["..."]
+        return "Pass a raw row as {" + ", ".join(entries) + "}"
 
     def _warn(self, topic: str, message: str) -> None:
         """Warn once about each topic."""
@@ -207,7 +209,7 @@ def _most_extreme(contexts: FloatArray) -> int:
 
 
 def _why_off_scale(table: Preparation, context: FloatArray) -> str | None:
-    """Why an array (d,) is plainly no prepared row; None if it may be one.
+    """Return the reason why an array (d,) is plainly no prepared row; None if it may be one.
 
     Large raw values lie far outside the standardised range. Small ones, as of an embedding, lie inside the raw range,
     which is too narrow for standardised values to hit in many features at once. An encoder's are small in any case.

@@ -12,9 +12,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem
+from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.streams import Streams
-from ...protocol import Abilities, Feedback, Problem, method
+from ...protocol import Abilities, Feedback, Problem
 from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import build_for, problem_for
@@ -74,7 +75,7 @@ class ServedAgent:
         return self._waiting[int(t)][0]
 
     def _pending_arms(self, rounds: Sequence[Any]) -> list[Any]:
-        """The same for many rounds."""
+        """Return the arms of rounds that wait for their rewards."""
         if {*map(type, rounds)} == {int}:
             with suppress(KeyError):
                 return [self._waiting[t][0] for t in rounds]
@@ -89,12 +90,14 @@ class ServedAgent:
                 raise BadParameter("arm and absent cannot be combined: pass only one of them")
             arm = self._validator.action(self._without().choose(self._agent, t, seen, absent))[..., 0].tolist()
         chosen = self._validator.action(self._agent.act(t, seen))[..., 0].tolist()
-        if arm is None or spent_all:
-            arm = self.problem.n_arms - 1 if spent_all else chosen
+        if spent_all:
+            arm = self.problem.n_arms - 1  # the arm that skips the round
+        elif arm is None:
+            arm = chosen
         arm = tuple(arm) if isinstance(arm, list) else arm
         notes = [np.array(note[..., 0]) for note in self._round_state.notes(seen, repeated(arm))]
-        if played := method(self._agent, "played"):
-            played(t, repeated(arm))
+        if supports(self._agent, SupportsPendingPlays):
+            self._agent.played(t, repeated(arm))
         self.t = t
         self._reminded = False
         self._waiting[t] = (arm, notes)
@@ -102,7 +105,7 @@ class ServedAgent:
         return arm
 
     def _without(self) -> Absence:
-        """What leaves out absent arms."""
+        """Return the helper for sleeping arms, which is built at its first use."""
         self._absence = self._absence or Absence(self.problem, self._new_agent)
         return self._absence
 
@@ -164,18 +167,21 @@ class ServedAgent:
             return
         played = np.array(arms)
         self._bulk.learn(played_features(contexts, played), played, outcomes.rewards)
-        self.t, self._learnt, self._reminded = self.t + n, max(self._learnt, self.t) + n, True
+        self._learnt = max(self._learnt, self.t) + n
+        self.t += n
+        self._reminded = True
 
     def _probabilities_many(self, requests: Requests, draws: int) -> FloatArray:
         """The probabilities (n, K) in the next round; the agent stays as it is."""
         streams = Streams(self.seed, MIN_LANES)
-        draws = 1 if Chances(self._agent, streams).exact else draws
+        if Chances(self._agent, streams).exact:
+            draws = 1
         if self._bulk is not None and requests.contexts is not None and self._bulk.chooses(len(requests) * draws):
             return self._bulk.probabilities(self.problem, self.t + 1, requests.contexts, draws)
         return Chances(self._copied(streams)[1], streams).of_each(self.t + 1, requests, self.problem.n_arms, draws)
 
     def _copied(self, streams: Streams | None = None) -> tuple[dict[str, Any], Any]:
-        """What the agent knows, and a new one that knows the same.
+        """Return the agent's state, and a new agent with the same state.
 
         Raises:
             PolicyFileError: The agent keeps something that is neither an array nor a number.
@@ -194,7 +200,7 @@ class ServedAgent:
     def _new_agent(self, problem: Problem | None = None, streams: Streams | None = None) -> Any:
         """An agent that knows nothing yet.
 
-        Those of the package get the horizon only where they need it: more requests may come.
+        Agents of the package get the horizon only where they need it: more requests may come.
         """
         problem = problem or self.problem
         streams = streams or Streams(self.seed, MIN_LANES)

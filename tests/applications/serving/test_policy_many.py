@@ -186,3 +186,14 @@ def test_scores_have_the_bits_of_single_requests(name, d):
     for context, scores in zip(contexts, wide._scores.T, strict=True):
         policy.act(context)
         assert scores.tolist() == policy._agent._scores[:, 0].tolist()
+
+
+def test_series_in_another_order_are_matched_by_their_index():
+    log = pd.DataFrame({"t": [1, 2, 3, 4], "arm": [0, 0, 1, 1], "reward": [0, 0, 1, 1]}, index=[7, 5, 3, 1])
+    warm, served = (Policy(agent("thompson_beta"), Problem(n_arms=2, reward_range=(0, 1))) for _ in range(2))
+    warm.learn(None, log["arm"], log["reward"].sort_index())
+    for arm in log["arm"]:
+        served.act(arm=arm)
+    served.update_many(log["t"], log["reward"].sort_index())
+    assert warm.probabilities(draws=100)[1] > 0.8
+    assert served.probabilities(draws=100)[1] > 0.8
