@@ -108,7 +108,7 @@ class Spec:
     @property
     def identity(self) -> list[Any]:
         """Its part of a cell's key: name, parameters and versions."""
-        identity = [self.name, self._without_names(self.declared)]
+        identity: list[Any] = [self.name, self._without_names(self.declared)]
         versions = [entry.version for entry in self.entries]
         if max(versions) > 1:  # so that cells of the first version keep their keys
             identity += versions
