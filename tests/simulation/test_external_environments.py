@@ -122,7 +122,7 @@ ONE = Coins(0)
     ("make", "says"),
     [
         (ONE, "make must be a function.*lambda seed: Coins"),
-        (lambda means: ONE, r"needs the parameter 'means': pass means=..., or name it seed"),
+        (lambda means: ONE, r"needs the parameter 'means': pass means=..., or rename it if it is one of seed"),
         (lambda seed: ONE, "same object twice"),
         (variant(n_arms=None), "needs an attribute n_arms"),
         (variant(reward_range=1), r"reward_range must be \(low, high\), got 1"),

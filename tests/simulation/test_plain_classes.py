@@ -31,6 +31,7 @@ from bandits.simulation.wrappers.external_agent import seeds_of
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINEAR = environment("linear", n_arms=4, n_features=4)  # square, so that swapped axes raise nothing
+FULL = environment("bernoulli_side_observations", means=[0.0, 0.5, 1.0], graph="full")
 SEED = seeds_of(Streams(0, 2))[0]
 
 
@@ -125,11 +126,17 @@ def test_update_gets_what_its_parameters_are_called(update):
 @pytest.mark.parametrize(
     ("make", "env", "says"),
     [
-        (lambda n_arms, salt: Last(), COINS, "needs the parameter 'salt': pass salt=..., or name it seed"),
+        (
+            lambda n_arms, salt: Last(),
+            COINS,
+            "needs the parameter 'salt': pass salt=..., or rename it.* seed",
+        ),
         (lambda n_arms, d: Last(), COINS, "needs a context for its parameter 'd'"),
         (variant(update=lambda self, paid, arm: None), COINS, "'paid', whose meaning is unknown"),
         (variant(update=lambda self, arm, loss: None), COINS, "takes a loss, but environments give rewards"),
         (variant(update=lambda self, arm, reward, observations: None), COINS, "needs side observations"),
+        (variant(update=lambda self, arm, rewards: None), FULL, "may be the reward of the arm played or the side"),
+        (lambda G: Last(), FULL, "needs the parameter 'G'.* adjacency"),
         (variant(select_arm=None), COINS, r"needs a method select_arm\(\)"),
         (variant(select_arm=None, act=Last.select_arm, choose=Last.select_arm), COINS, "has both choose and act"),
         (variant(select_arm=lambda self, X: 0), LINEAR, r"arm_features for shape \(K, d\), context for \(d, K\)"),
@@ -253,8 +260,27 @@ class UCBN:
 
 
 def test_with_full_information_such_an_agent_follows_the_leader():
-    full = environment("bernoulli_side_observations", means=[0.0, 0.5, 1.0], graph="full")
-    assert table(UCBN, full)["regret"].max() <= 3.0
+    assert table(UCBN, FULL)["regret"].max() <= 3.0
+
+
+def test_a_subclass_passes_roles_on_to_its_base_and_is_reset():
+    seen = []
+
+    class Base(Last):
+        def __init__(self, n_arms, seed=None, verbose=False):
+            self.given = n_arms, seed
+
+    class Derived(Base):
+        def __init__(self, c, *args, **kwargs):
+            super().__init__(*args, **kwargs)
+            self.c = c
+
+        def reset(self):
+            seen.append((self.c, *self.given))
+
+    external_agent("mine", Derived)
+    agent("mine", c=0.5).build(Problem(n_arms=3), Streams(0, 1))
+    assert seen == [(0.5, 3, SEED)]
 
 
 def test_an_optimiser_gets_bounds_point_and_value_by_name():

@@ -32,7 +32,7 @@ _NAMES = {
     "t": r"t|round|time|(time)?step",
     "arm": r"[aik]|(chosen|selected|pulled|played|last)?(arm|action)(index|idx|id|chosen|pulled|played)?|choice|idx",
     "reward": r"[ry]|(observed|last)?(reward|rew|payoff)|value|outcome",
-    "loss": r"loss|regret",
+    "loss": r"loss|losses|regret",
     "context": r"context",
     "features": r"xs?|xt|ctx|contexts|contextvector|features?|featurevector|state",
     "arm_features": r"armfeatures",
@@ -168,4 +168,5 @@ def by_position(parameters: Sequence[Parameter]) -> list[Parameter]:
 def written_call(function: Callable[..., Any]) -> str:
     """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
     names = ", ".join(p.name for p in parameters_of(function, ()))
-    return f"{getattr(function, '__name__', 'make')}({names})"
+    name = getattr(function, "__name__", "<lambda>").replace("<lambda>", "lambda")
+    return f"{name}({names})"

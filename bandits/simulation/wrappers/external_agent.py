@@ -210,6 +210,11 @@ def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
             f"'{doubtful}' of {written_call(function)} may be the arm or its features: name it arm, context or "
             "chosen_features"
         )
+    if problem.observation_sd is not None and call.names.get("reward") in ("rewards", "values", "payoffs"):
+        raise BadParameter(
+            f"'{call.names['reward']}' of {written_call(function)} may be the reward of the arm played or the side "
+            "observations: name it reward, or observations for a dict from arm to value"
+        )
     if problem.unseen_rewards.size and "observations" not in call.names:
         raise UnsupportedProblem(
             f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: give "

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from inspect import Parameter
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -16,6 +17,7 @@ import numpy as np
 from ...errors import BadParameter, UnsupportedProblem
 from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GlobalGenerators
+from ...protocol import method
 from .binding import Call, by_position, is_name_of, is_required, named_roles, parameters_of, written_call
 
 _COUNTS = ("n_arms", "horizon", "n_features")
@@ -58,11 +60,16 @@ class Factory:
                 f"lambda {', '.join(order)}: {got}(...)"
             )
         self.make = make
-        self._order = order
         parameters = parameters_of(make, order)
-        roles = _roles(parameters, order, others)
+        self._is_documented = _has_documented_form(by_position(parameters), order, others)
+        if self._is_documented:
+            roles = _roles_by_position(parameters, order, others)
+        else:
+            parameters = parameters_of(make, ())
+            parameters += _inherited(make, parameters, [*order, "rng", *others])
+            roles = _roles_by_name(parameters, [*order, "rng", *others])
         self.call = Call.of(parameters, roles)
-        self._positional = [p.name for p in by_position(parameters)]
+        self._unused_roles = [role for role in (*order, *others) if role not in self.call.names]
         self.parameters = [p for p in parameters if p.name not in roles and _can_be_set(p, reserved)]
 
     def __call__(
@@ -90,6 +97,9 @@ class Factory:
         before = generators.position()
         with generators:
             made = self._construct(self.call.without(missing), {**facts, "seed": seed}, parameters)
+            # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
+            if not self._is_documented and (reset := method(made, "reset")) and not parameters_of(reset, ()):
+                reset()
         if self.call.names.keys() & {"seed", "rng"} and generators.position() == before:
             return made, None
         generators.seed(seed + 2**32)  # anew: np.random.seed(0) in a constructor must not make all replications alike
@@ -102,13 +112,12 @@ class Factory:
         return call(self.make, {**values, "rng": values["seed"]}, **parameters)
 
     def check_given(self, given: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Ask for a required parameter that stands where the documented form has a role, as it may mean either."""
-        required = [p.name for p in self.parameters if is_required(p)]
-        for name, role in zip(self._positional, self._order, strict=False):
-            if name in required and name not in given:
+        """Ask for a required parameter that the user has not set: it may be a role under an unknown name."""
+        for parameter in by_position(self.parameters):
+            if is_required(parameter) and (name := parameter.name) not in given:
                 remedy = f"pass {name}=..."
-                if role not in self.call.names:
-                    remedy += f", or name it {role} if that is what it means"
+                if self._unused_roles:
+                    remedy += f", or rename it if it is one of {', '.join(self._unused_roles)}"
                 raise ValueError(f"{written_call(self.make)} needs the parameter '{name}': {remedy}")
         return given
 
@@ -136,21 +145,37 @@ class Factory:
         return type(name, (base,), attributes)
 
 
-def _roles(parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> dict[str, str]:
-    """Return the roles of a constructor's parameters, as a dict from name to role."""
+def _roles_by_position(parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> dict[str, str]:
+    """Return the roles of a constructor in the documented form, as a dict from name to role."""
     positional = by_position(parameters)
-    if _has_documented_form(positional, order, others):
-        roles = {p.name: role for p, role in zip(positional, order, strict=False)}
-        if is_name_of("rng", seed := positional[len(order) - 1].name):
-            roles[seed] = "rng"
-        # In this form, a default or a star marks a parameter that users set, whatever its name.
-        return named_roles([p for p in positional[len(order) :] if is_required(p)], others) | roles
-    roles = named_roles(parameters, [*order, "rng", *others])
-    counts = {name for name, role in roles.items() if role in _COUNTS}
+    roles = {p.name: role for p, role in zip(positional, order, strict=False)}
+    if is_name_of("rng", seed := positional[len(order) - 1].name):
+        roles[seed] = "rng"
+    # In this form, a default or a star marks a parameter that users set, whatever its name.
+    return named_roles([p for p in positional[len(order) :] if is_required(p)], others) | roles
+
+
+def _roles_by_name(parameters: Sequence[Parameter], offered: Sequence[str]) -> dict[str, str]:
+    """Return the roles of any other constructor, as a dict from name to role."""
+    roles = named_roles(parameters, offered)
     for parameter in parameters:
-        if parameter.name in counts and not _may_be_count(parameter):  # T=0.1 is a temperature
+        if roles.get(parameter.name) in _COUNTS and not _may_be_count(parameter):  # T=0.1 is a temperature
             del roles[parameter.name]
     return roles
+
+
+def _inherited(make: Callable[..., Any], own: Sequence[Parameter], offered: Sequence[str]) -> list[Parameter]:
+    """Return the parameters of base classes that a class passes on with ``**kwargs``, if they add a role."""
+    found: list[Parameter] = []
+    constructors = [vars(cls)["__init__"] for cls in getattr(make, "__mro__", ()) if "__init__" in vars(cls)]
+    for constructor, of_base in pairwise(filter(inspect.isfunction, constructors)):
+        if not inspect.getfullargspec(constructor).varkw:
+            break
+        known = [*own, *found]
+        missing = [role for role in offered if role not in _roles_by_name(known, offered).values()]
+        candidates = [p for p in parameters_of(of_base, ()) if p.name not in {each.name for each in known}]
+        found += [p.replace(kind=p.KEYWORD_ONLY) for p in candidates if p.name in _roles_by_name(candidates, missing)]
+    return found
 
 
 def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> bool:
