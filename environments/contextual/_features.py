@@ -125,7 +125,7 @@ def prepared(
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
             kind: Any = "list" if is_lists(table.column(name)) else "number"
-            raw += ((Source(name, kind, i), column) for i, column in enumerate(table.vectors(name).T))
+            raw += ((Source(name, kind, i), column) for i, column in enumerate(_quantities(table, name).T))
     contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
     done = (("one-hot", words), ("embedded", list(texts)))
     note = "; ".join(f"{how}: {some(columns, 'and')}" for how, columns in done if columns)
@@ -164,6 +164,17 @@ def assembled(
         else:
             contexts[:, i] = standardised(column[:, None], name)[:, 0]
     return contexts, replace(table, mean=mean, sd=sd)
+
+
+def _quantities(table: Table, name: str) -> FloatArray:
+    """Read a column as `Table.vectors`. A word among numbers may be a mistake, or a category, as in 1, 2, 3, more."""
+    try:
+        return table.vectors(name)
+    except BadParameter as error:
+        column = table.column(name)
+        if not is_lists(column) and is_words(column) and column.nunique() <= _FEW:
+            raise BadParameter(f"{error}. If it holds categories, name it in categories") from error
+        raise
 
 
 def _words(table: Table, name: str) -> list[str]:

@@ -59,6 +59,12 @@ def test_nominal_numbers_are_categories(saved):
         built("classification", data=file)
 
 
+def test_a_word_among_few_numbers_gets_the_remedy_for_categories():
+    table = pd.DataFrame({"children": ["1", "2", "3", "more"], "class": list("abab")})
+    with pytest.raises(BadParameter, match=r"row 4 is 'more'\. If it holds categories, name it in categories"):
+        built("classification", data=table, label="class")
+
+
 def test_arff_strings_have_either_quote(saved):
     rows = ["plain,1", r"'it\'s, \"so\"', 2", '"Zoë\'s" ,3']
     content = "@relation r\n@attribute text string\n@attribute n integer\n@data\n" + "\n".join(rows)
