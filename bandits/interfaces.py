@@ -180,9 +180,9 @@ class SupportsActiveArms(Protocol):
 class SupportsStickyArms(Protocol):
     """Inspection: a multi-agent algorithm whose learners each have a sticky set of arms, which they never drop.
 
-    The environment `collaborative` warns if a best arm cannot reach a learner. It also reads two attributes, if the
-    agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix, and ``remarks``, a list
-    of warnings for the user.
+    The environment `collaborative` warns if a best arm cannot reach a learner. It also reads three attributes, if the
+    agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix; ``sticky_share``, (N,),
+    the probability that a random sticky set has a given arm; and ``remarks``, a list of warnings for the user.
     """
 
     @abstractmethod

@@ -2,6 +2,9 @@
 
 A table of *statistics* has the shape (N, 2, K, B): for each learner, the pulls and the sum of rewards of every arm.
 Mixing keeps their sum over learners, so that a well-mixed count n of one of N learners stands for N n samples.
+
+A learner none of whose links works keeps its new rewards apart until one does, and counts each of them once. Otherwise
+it would count them N times, become overconfident, and lock on to a bad arm.
 """
 
 from __future__ import annotations
@@ -42,26 +45,43 @@ class Consensus(Family, ABC):
 
     Attributes:
         statistics: Pulls and sums of rewards, shape (N, 2, K, B).
+        unshared: Pulls and rewards of each learner since it was last able to mix, shape (N, 2, K, B).
         n: Number of learners that each one averages with, including itself, shape (N, 1, 1).
         sd: Standard deviation of Gaussian rewards, or half the width of bounded ones.
         remarks: Warnings that are shown before the run.
     """
 
     plays_population = True
+    _keeps_unshared_apart = True
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
         check_at_least("r", r, 1, "it is the size of a peer group")
         members = _peers(required(problem.design, "design"), r)
-        self.mixer = required(problem.network, "network").mixer(members)
+        network = required(problem.network, "network")
+        self.mixer = network.mixer(members)
         self.n = self.mixer.size[:, None, None].astype(np.float64)
         self.sd = reward_width(problem) / 2.0
         self.statistics = np.zeros((len(members), 2, problem.n_arms, streams.size))
+        self.unshared = np.zeros_like(self.statistics)
+        self._may_be_cut_off = self._keeps_unshared_apart and not network.reliable
         peers = (members >= 0).sum(axis=1)
         self.remarks = [
             f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {peers[i] - 1} peers: learners "
             "average within their connected parts only"
             for i in np.flatnonzero(self.mixer.size < peers)[:1]
         ]
+        if "splits" in network.faults:
+            self.remarks.append(
+                "during a split, each part counts its rewards as if all peers had contributed, and explores too "
+                "little: clustered_thompson does not"
+            )
+
+    def estimates(self) -> tuple[FloatArray, FloatArray]:
+        """Each learner's estimate of the average pulls and sums of rewards in its group, both (N, K, B)."""
+        known = self.statistics
+        if self._may_be_cut_off:
+            known = known + self.unshared / self.n[:, None]
+        return known[:, 0], known[:, 1]
 
     @abstractmethod
     def scores(self, t: int) -> FloatArray:
@@ -76,8 +96,15 @@ class Consensus(Family, ABC):
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Absorb one round, and mix."""
-        add_rewards(self.statistics, action, feedback.reward)
-        self.statistics = self.mixer.mix(t, self.statistics)
+        if not self._may_be_cut_off:
+            add_rewards(self.statistics, action, feedback.reward)
+            self.statistics = self.mixer.mix(t, self.statistics)
+            return
+        add_rewards(self.unshared, action, feedback.reward)
+        mixed = self.mixer.mix(t, self.statistics + self.unshared)
+        exchanged = self.mixer.exchanged()[:, None, None]
+        self.statistics = np.where(exchanged, mixed, self.statistics)
+        self.unshared = np.where(exchanged, 0.0, self.unshared)
 
 
 def _peers(design: Design, r: int | None) -> IntArray:

@@ -1,10 +1,10 @@
-"""Peer groups: r learners who know that they share a bandit."""
+"""Peer groups: r learners who know that they share a bandit. In gossip, they talk directly, outside the graph."""
 
 from __future__ import annotations
 
 import numpy as np
 
-from bandits.network import Design
+from bandits.network import Design, Network
 from bandits.protocol import BoolArray, IntArray
 
 from .._checks import check_at_least
@@ -12,8 +12,8 @@ from .._checks import check_at_least
 __all__ = ["contacts_of", "peer_groups"]
 
 
-def peer_groups(design: Design, r: int) -> tuple[IntArray, list[str]]:
-    """The members of each learner's group, (N, r) or fewer columns, and a warning if a bandit has fewer learners."""
+def peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
+    """The members of each learner's group, (N, r) or fewer columns, and warnings of small groups and extra links."""
     check_at_least("r", r, 1, "it is the size of a peer group")
     most = int(design.group_size.max())
     fewest = int(design.group_size.min())
@@ -22,7 +22,16 @@ def peer_groups(design: Design, r: int) -> tuple[IntArray, list[str]]:
         remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")
     elif r > fewest:
         remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
-    return design.groups(min(r, most)), remarks
+    members = design.groups(min(r, most))
+    extra_links = contacts_of(members) & ~network.hears
+    np.fill_diagonal(extra_links, False)
+    if extra_links.any():
+        i, j = np.argwhere(extra_links)[0]
+        remarks.append(
+            f"peers talk outside the graph, such as learners {i} and {j}, which are no neighbours: the results are "
+            "those of the graph with these links added"
+        )
+    return members, remarks
 
 
 def contacts_of(members: IntArray) -> BoolArray:

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ._population import ActiveArms, required
-from ._sticky import Sticky, active_lists, miss_probability, sticky_size_of
+from ._sticky import Sticky, active_lists, miss_probability, sticky_sizes
 
 __all__ = ["Phased", "phase_end"]
 
@@ -56,6 +56,7 @@ class Phased(ActiveArms, ABC):
     Attributes:
         n_sticky: Slots that never change, S.
         n_dynamic: Slots that gossip fills.
+        sticky_share: With random sticky sets, the probability that a learner's has a given arm, (N,); else None.
         remarks: Warnings that are shown before the run.
     """
 
@@ -75,21 +76,28 @@ class Phased(ActiveArms, ABC):
         if not 1 < beta < math.inf:
             raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
         design = required(problem.design, "design")
-        size = sticky_size_of(design, problem.n_arms, sticky, sticky_size, gamma)
+        sizes = sticky_sizes(design, problem.n_arms, sticky, sticky_size, gamma)
+        size = int(sizes.max())
         dynamic = self._dynamic_slots(problem.n_arms - size)
-        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, size, gamma, dynamic)
+        arms, self.n_sticky = active_lists(design, streams, problem.n_arms, sticky, size, dynamic)
         super().__init__(problem, streams, arms, alpha=alpha)
         self.beta = beta
         self.network = required(problem.network, "network")
         self._bandit = problem.bandit  # None for agents that do not know who shares theirs
         self.remarks: list[str] = []
+        if size > 2 * sizes.min():
+            self.remarks.append(
+                f"all sticky sets have the {size} arms that the bandit with the fewest learners needs, where others "
+                f"need {sizes.min()}, so gossip saves them little: use gossip or clustered_thompson"
+            )
+        self.sticky_share = None
         if sticky == "random":
+            self.sticky_share = np.full(sizes.size, self.n_sticky / problem.n_arms)
             miss = miss_probability(design, problem.n_arms, self.n_sticky)
             self.remarks.append(
                 f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
                 f"with probability at most {miss:.6g}"
             )
-        self._random_sets = sticky == "random"
         self._phase = 1
         self._phase_end = phase_end(1, beta)
 
@@ -118,9 +126,7 @@ class Phased(ActiveArms, ABC):
         """Take recommended arms into the active sets."""
 
     def keeps(self, arm: IntArray) -> BoolArray:
-        """Whether the arm named for each learner, (N,), is in its sticky set for certain: shape (N, B)."""
-        if self._random_sets:
-            return np.ones(self._action.shape, dtype=np.bool_)  # how likely that is, is remarked instead
+        """Whether the arm named for each learner, (N,), is in its sticky set: shape (N, B)."""
         sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
         return sticks
 
@@ -129,7 +135,7 @@ class Phased(ActiveArms, ABC):
 
         None without a guarantee: alpha is too small, or random sticky sets may miss a best arm.
         """
-        if self.alpha <= 3 or self._random_sets:
+        if self.alpha <= 3 or self.sticky_share is not None:
             return None
         cost = np.divide(4.0 * self.alpha * self.scale**2, gaps, out=np.zeros_like(gaps), where=gaps > 0)
         sticky = np.zeros(gaps.shape, dtype=np.bool_)

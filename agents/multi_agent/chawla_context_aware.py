@@ -1,8 +1,9 @@
 """The partially context-aware algorithm of Chawla et al. (2023), as recalled, not checked against the text.
 
-Groups of r peers know that they share a bandit. At the end of a phase, each learner asks a random partner as in
-`chawla_context_unaware`, and tells its peers its own most played arm and the recommendation that it received. The peers
-keep a list of the M most recent distinct recommendations, sort it, and split it, ceil(M / r) arms each. Then
+Groups of r peers know that they share a bandit, and talk directly, outside the graph. At the end of a phase, each
+learner asks a random partner as in `chawla_context_unaware`, and tells its peers its own most played arm and the
+recommendation that it received. The peers keep a list of the M most recent distinct recommendations, sort it, and split
+it, ceil(M / r) arms each. Then
 
     next active set = sticky set + the peers' most played arms + the recommendation + its share of the list.
 
@@ -60,7 +61,7 @@ class ChawlaContextAware(ChawlaContextUnaware):
         **shared: Any,
     ) -> None:
         design = required(problem.design, "design")
-        self.members, remarks = peer_groups(design, r)
+        self.members, remarks = peer_groups(design, required(problem.network, "network"), r)
         self.contacts = contacts_of(self.members)
         self.r = self.members.shape[1]
         self._n_bandits = design.n_bandits

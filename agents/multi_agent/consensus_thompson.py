@@ -16,7 +16,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -30,9 +30,11 @@ from ._consensus import Consensus
 __all__ = ["ConsensusThompson"]
 
 
-@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021), from memory")
+@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021), from memory", version=2)
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
+
+    former_versions: ClassVar[dict[int, type]] = {}
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -49,8 +51,9 @@ class ConsensusThompson(Consensus):
 
     def scores(self, t: int) -> FloatArray:
         """A draw from every posterior."""
-        pulls = self.n * self.statistics[:, 0]
-        sums = self.n * self.statistics[:, 1]
+        average_pulls, average_sums = self.estimates()
+        pulls = self.n * average_pulls
+        sums = self.n * average_sums
         size = pulls.shape[-1]
         if not self._gaussian:
             wins = sums.reshape(-1, size)
@@ -59,3 +62,12 @@ class ConsensusThompson(Consensus):
         noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
         draws: FloatArray = sums / pulls + self.sd * noise / np.sqrt(pulls)
         return draws
+
+
+class _Version1(ConsensusThompson):
+    """For stored runs: a learner that is cut off counts each of its rewards N times."""
+
+    _keeps_unshared_apart = False
+
+
+ConsensusThompson.former_versions[1] = _Version1

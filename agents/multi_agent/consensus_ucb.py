@@ -20,7 +20,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any, ClassVar, Literal
 
 import numpy as np
 
@@ -35,7 +35,7 @@ from ._consensus import Consensus
 __all__ = ["ConsensusUCB"]
 
 
-@register_agent("consensus_ucb", source="after Landgren, Srivastava and Leonard (2016), from memory")
+@register_agent("consensus_ucb", source="after Landgren, Srivastava and Leonard (2016), from memory", version=2)
 class ConsensusUCB(Consensus):
     """Consensus UCB (coop-UCB): decentralised learners average their counts and rewards with their neighbours.
 
@@ -43,6 +43,8 @@ class ConsensusUCB(Consensus):
         gamma: Exploration constant.
         bonus: "centralised", as if all samples were in one place, or "coop", with each learner's centrality.
     """
+
+    former_versions: ClassVar[dict[int, type]] = {}
 
     def __init__(
         self,
@@ -59,13 +61,22 @@ class ConsensusUCB(Consensus):
         self._centrality = np.zeros(self.n.shape)
         self._log_n = np.zeros(self.n.shape)
         if bonus == "coop":
-            self._centrality.flat = self.mixer.excess_variance
+            self._centrality[:, 0, 0] = self.mixer.excess_variance
         else:
-            self._log_n.flat = [log(n) for n in self.n.flat]
+            self._log_n[:, 0, 0] = [log(n) for n in self.n.flat]
 
     def scores(self, t: int) -> FloatArray:
         """The upper confidence bounds."""
-        pulls, sums = self.statistics[:, 0], self.statistics[:, 1]
+        pulls, sums = self.estimates()
         level = 2.0 * self.gamma * (log(float(t)) + self._log_n) / self.n
         index: FloatArray = (sums + self.sd * np.sqrt(level * (pulls + self._centrality))) / pulls
         return index
+
+
+class _Version1(ConsensusUCB):
+    """For stored runs: a learner that is cut off counts each of its rewards N times."""
+
+    _keeps_unshared_apart = False
+
+
+ConsensusUCB.former_versions[1] = _Version1

@@ -83,9 +83,15 @@ class DDUCB(Consensus):
         check_within("epsilon", epsilon, "(0, 1)", "it is a relative error")
         check_at_least("steps", steps, 1)
         super().__init__(problem, streams, **shared)
-        reliable = required(problem.network, "network").reliable
+        network = required(problem.network, "network")
+        reliable = network.reliable
         if accelerated and not reliable:
             raise UnsupportedProblem("accelerated=True is unstable with loss, budget, away or splits: leave it out")
+        if network.silent or {"budget", "away"} & set(network.faults):
+            self.remarks.append(
+                "a learner that is cut off counts its rewards as if all peers had contributed, and explores too "
+                "little: consensus_ucb does not"
+            )
         self.eta = eta
         self.accelerated = reliable if accelerated is None else accelerated
         self.steps = steps or stage_length(int(self.n.max()), self.mixer.second_eigenvalue, epsilon)

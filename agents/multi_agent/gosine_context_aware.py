@@ -1,7 +1,8 @@
 """Partially context-aware gossip: each learner knows r - 1 peers that learn the same bandit (derived from GosInE).
 
-A learner's context is the bandit that it learns. Groups of r learners of one bandit know each other. An active set has
-S sticky arms and three more: U, L, and B for the recommendations of peers. At the end of phase j, round ceil(j^beta):
+A learner's context is the bandit that it learns. Groups of r learners of one bandit know each other, and talk directly,
+outside the graph. An active set has S sticky arms and three more: U, L, and B for the recommendations of peers. At the
+end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
     2. the arm played most among U, L and B becomes U; the others keep their slots;
@@ -21,7 +22,7 @@ References:
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -57,7 +58,7 @@ def pick_one(key: Key, t: int, members: IntArray, receiver: IntArray, arm: IntAr
                         left -= 1
 
 
-@register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)")
+@register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=2)
 class GosineContextAware(Gossip):
     """Context-aware GosInE (derived): gossip where each learner knows r - 1 peers of its own bandit.
 
@@ -66,10 +67,12 @@ class GosineContextAware(Gossip):
     """
 
     n_dynamic = 3
+    former_versions: ClassVar[dict[int, type]] = {}
+    _charge_asker = False
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
         design = required(problem.design, "design")
-        self.members, remarks = peer_groups(design, r)
+        self.members, remarks = peer_groups(design, required(problem.network, "network"), r)
         super().__init__(problem, streams, **shared)
         self.remarks += remarks
         self.r = self.members.shape[1]
@@ -85,7 +88,7 @@ class GosineContextAware(Gossip):
         self.close(self._everyone)
         if self.r > 1:
             self.network.pull_peer(t, self.offers, self.members)
-        self.network.pull(t, self.offers, hand_over=self.members)
+        self.network.pull(t, self.offers, hand_over=self.members, charge_asker=self._charge_asker)
 
     def hear(self, t: int, messages: Messages) -> None:
         """A peer's arm goes to B; of the others, one that reached the learner to L."""
@@ -103,3 +106,12 @@ class GosineContextAware(Gossip):
         in_charge = np.take_along_axis(self.members, np.arange(best.shape[1]) % size, axis=1)
         share: BoolArray = best.any(axis=0) & (in_charge == np.arange(len(best))[:, None])
         return share
+
+
+class _Version1(GosineContextAware):
+    """For stored runs: a reply that is handed over counts for the learner that asked."""
+
+    _charge_asker = True
+
+
+GosineContextAware.former_versions[1] = _Version1

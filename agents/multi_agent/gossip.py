@@ -24,7 +24,7 @@ References:
 from __future__ import annotations
 
 import math
-from typing import Any
+from typing import Any, ClassVar
 
 import numpy as np
 
@@ -37,7 +37,7 @@ from bandits.simulation.specs import Spec
 
 from .._checks import check_positive, check_within
 from ._population import required
-from ._sticky import Sticky, active_lists, miss_probability
+from ._sticky import Sticky, miss_probability, sticky_sets, sticky_sizes
 
 __all__ = ["GossipWrapper"]
 
@@ -50,7 +50,7 @@ def count_pulls(pulls: IntArray, action: IntArray) -> None:
             pulls[unsigned(action[i, b]), i, b] += 1
 
 
-@register_agent("gossip", source="this project; after Chawla, Sankararaman, Ganesh and Shakkottai (2020)")
+@register_agent("gossip", source="this project; after Chawla, Sankararaman, Ganesh and Shakkottai (2020)", version=2)
 class GossipWrapper:
     """Gossip with any agent as the learner: it plays its sticky arms and the arms that partners have recommended.
 
@@ -66,12 +66,15 @@ class GossipWrapper:
     Attributes:
         learners: The copies of the agent, each with its active set.
         pulls: How often each learner has played each arm, (K, N, B).
+        sticky_share: With random sticky sets, the probability that a learner's has a given arm, (N,); else None.
         remarks: Warnings that are shown before the run.
     """
 
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
     uses_horizon = True  # only for a learner that declares it, too
+    former_versions: ClassVar[dict[int, type]] = {}
+    _equal_sets = False
 
     def __init__(
         self,
@@ -90,19 +93,24 @@ class GossipWrapper:
         self.network = required(problem.network, "network")
         design = required(problem.design, "design")
         n_arms = problem.n_arms
-        n_learners = design.rank.size
-        lists, size = active_lists(design, streams, n_arms, sticky, sticky_size, gamma, dynamic=0)
-        first = np.zeros((n_arms, n_learners, streams.size), dtype=np.bool_)
-        np.put_along_axis(first, np.atleast_3d(lists).swapaxes(0, 1), True, axis=0)
-        self.pulls = np.zeros(first.shape, dtype=np.int64)
-        self.learners = copies_of(learner, problem, streams, n_learners, active=first)
+        sizes = sticky_sizes(design, n_arms, sticky, sticky_size, gamma)
+        if self._equal_sets:
+            sizes.fill(sizes.max())
+        self._sticky = sticky_sets(design, streams, n_arms, sticky, sizes)
+        self.pulls = np.zeros(self._sticky.shape, dtype=np.int64)
+        self.learners = copies_of(learner, problem, streams, sizes.size, active=self._sticky)
         self._phase_end = first_phase
         self._growth = growth
         self._arms = np.arange(n_arms)[:, None, None]
-        self._sticky = first | (sticky == "random")  # how likely random sets are to cover is remarked instead
-        miss = miss_probability(design, n_arms, size)
-        warning = f"random sticky sets of {size} arms miss some bandit's best arm with probability at most {miss:.6g}"
-        self.remarks = [warning] if sticky == "random" else []
+        self.sticky_share = None
+        self.remarks: list[str] = []
+        if sticky == "random":
+            self.sticky_share = sizes / n_arms
+            listed = " or ".join(map(str, np.unique(sizes)))
+            miss = miss_probability(design, n_arms, sizes)
+            self.remarks.append(
+                f"random sticky sets of {listed} arms miss some bandit's best arm with probability at most {miss:.6g}"
+            )
 
     def act(self, t: int, context: Any = None) -> IntArray:
         return self.learners.act(t, context)
@@ -124,3 +132,12 @@ class GossipWrapper:
     def keeps(self, arm: IntArray) -> BoolArray:
         """Whether the arm named for each learner, (N,), is in its sticky set: shape (N, B)."""
         return self._sticky[arm, np.arange(arm.size)]
+
+
+class _Version1(GossipWrapper):
+    """For stored runs: all sticky sets have the size that the bandit with the fewest learners needs."""
+
+    _equal_sets = True
+
+
+GossipWrapper.former_versions[1] = _Version1

@@ -1,10 +1,11 @@
 """The communication network of a multi-agent bandit: messages between learners, with faults and a count of bits.
 
-A message is one arm, from a random partner (gossip), or an array of numbers, from every neighbour (consensus):
+A message is an arm or an array of numbers, from a random partner (gossip) or from every neighbour (consensus):
 
     network.pull(t, offers)                  # every learner asks a partner; offers[j] is the reply of learner j
     for message in network.arrivals(t): ...  # arms that arrive in this round
 
+    network.pull_array(t, values)            # every learner asks a partner; values[j] is the reply of learner j
     network.send(t, values)                  # learner j sends values[j] to its neighbours
     for message in network.received(t): ...  # arrays that arrive in this round
 

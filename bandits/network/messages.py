@@ -35,6 +35,8 @@ class Messages:
 class Arrays:
     """Messages from one call of `Network.send`. Row i is what learner i gets from each of its at most D neighbours.
 
+    After `Network.pull_array`, D is 1: the partner.
+
     Attributes:
         sender: The neighbour, shape (N, D, B); -1 if no message arrives.
         values: Its array, shape (N, D, ..., B); zeros if no message arrives.

@@ -88,6 +88,7 @@ class Mixer:
         self._links = links
         self._pairs = np.ascontiguousarray(np.argwhere(np.triu(weights, 1) > 0))
         self._under_way: FloatArray | None = None
+        self._arrives = np.zeros((len(self._pairs), links.messages.shape[1]), dtype=np.bool_)
         self._due = self._last = 0
 
     def mix(self, t: int, values: FloatArray) -> FloatArray:
@@ -102,9 +103,9 @@ class Mixer:
             raise ValueError(f"a mixer with a delay was called twice in round {t}: use one mixer for each array")
         self._last = t
         if self._under_way is None:
-            arrives = self._links.carry(t, self._pairs, values, both_ways=True)
+            self._arrives = self._links.carry(t, self._pairs, self._links.row_bits(values), both_ways=True)
             table = np.ascontiguousarray(values).reshape(len(values), -1, values.shape[-1])
-            self._under_way = flows(self.weights, self._pairs, arrives, table).reshape(values.shape)
+            self._under_way = flows(self.weights, self._pairs, self._arrives, table).reshape(values.shape)
             self._due = t + self.rounds - 1
         if t < self._due:
             return values.copy()
@@ -112,6 +113,13 @@ class Mixer:
         self._under_way = None
         mixed += values
         return mixed
+
+    def exchanged(self) -> BoolArray:
+        """Whether any link of each learner worked in the step that began last, shape (N, B)."""
+        works = np.zeros(self._links.messages.shape, dtype=np.bool_)
+        link, lane = np.nonzero(self._arrives)
+        works[self._pairs[link].T, lane] = True
+        return works
 
     @cached_property
     def second_eigenvalue(self) -> float:

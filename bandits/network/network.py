@@ -1,8 +1,8 @@
-"""The network that agents see: gossip of arms, and arrays for neighbours."""
+"""The network that agents see: gossip of arms or arrays, and arrays for all neighbours."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cached_property
 from typing import Any
 
@@ -11,9 +11,12 @@ from numpy.typing import NDArray
 
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.streams import Stream
+from .adversary import Adversary
 from .links import Links
 from .messages import Arrays, Messages
 from .mixing import Mixer, metropolis
+
+Responder = Callable[[IntArray], tuple[NDArray[Any], IntArray]]
 
 
 class Network:
@@ -24,17 +27,24 @@ class Network:
         gossip: Probability that the learner of the row asks the learner of the column, shape (N, N). Where it is
             positive, the second is a neighbour of the first. A learner with a row of zeros hears no other.
         n_arms: Number of arms K. An arm has ``ceil(log2 K)`` bits.
-        delay: Rounds until a message arrives. A reply is from the round of the question.
+        delay: Rounds until a message arrives. A reply is from the round of the question. It is lost if an outage or a
+            split has cut its link by then.
         loss: Probability that a message is lost.
         budget: Largest number of messages to each learner; None for no limit.
         away: Periods (learner, first round, last round) in which a learner neither sends nor receives.
         splits: Periods (first round, last round, n) in which nothing passes between learners below n and the others.
+        adversary: The malicious learners, if there are any.
 
     Attributes:
         messages: Number of messages to each learner so far, including lost ones, shape (N, B).
-        bits: Size of these messages in bits, shape (N, B).
-        reliable: Whether every message arrives, if late: there is no loss, budget, outage or split.
+        bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
+        delay: As given.
+        faults: Names of the faults in force, among "loss", "budget", "away" and "splits".
+        reliable: Whether every message arrives, if late: there is none of these faults.
+        silent: Whether no message ever arrives, for the loss is 1 or the budget 0.
+        hears: Whether the column's learner is a neighbour of the row's, shape (N, N).
         complete: Whether all learners are each other's neighbours.
+        forgers: The malicious learners that relay their own statistics in the name of others, shape (L,).
     """
 
     def __init__(
@@ -48,14 +58,25 @@ class Network:
         budget: int | None = None,
         away: Sequence[Sequence[int]] = (),
         splits: Sequence[Sequence[int]] = (),
+        adversary: Adversary | None = None,
     ) -> None:
         self.n_learners = gossip.shape[0]
         self.bits_per_message = max(1, (n_arms - 1).bit_length())
         self._links = Links(stream, self.n_learners, delay, loss, budget, away, splits)
         self.messages = self._links.messages
         self.bits = self._links.bits
-        self.reliable = self._links.reliable
-        self.complete = bool(((gossip > 0) | np.eye(self.n_learners, dtype=np.bool_)).all())
+        self.delay = delay
+        in_force = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
+        self.faults = [name for name, holds in in_force.items() if holds]
+        self.reliable = not self.faults
+        self.silent = loss == 1 or budget == 0
+        itself = np.eye(self.n_learners, dtype=np.bool_)
+        self.hears: BoolArray = (gossip > 0) & ~itself
+        self.complete = bool((self.hears | itself).all())
+        self.forgers = np.empty(0, dtype=np.int64)
+        if adversary is not None and adversary.attack == "forge":
+            self.forgers = adversary.learners
+        self._adversary = adversary
         self._gossip = np.ascontiguousarray(gossip)
         self._n_arms = n_arms
         self._everyone = np.ones_like(self.messages, dtype=np.bool_)
@@ -73,8 +94,9 @@ class Network:
         asking: BoolArray | None = None,
         hand_over: IntArray | None = None,
         among: IntArray | None = None,
+        charge_asker: bool = False,
     ) -> None:
-        """Let learners ask one partner each, drawn from the gossip matrix.
+        """Let learners ask one partner each for an arm. Partners are drawn from the gossip matrix; requests are free.
 
         Args:
             t: Round.
@@ -83,15 +105,18 @@ class Network:
             hand_over: Members of each learner's group, shape (N, r), filled up with -1. A reply from outside the
                 group goes directly to the peer in charge of that arm.
             among: A label for each learner, shape (N,). Learners ask only others with the same label.
+            charge_asker: Count a reply that is handed over for the learner that asked, not for its receiver, which
+                may then get more messages than its budget.
         """
         weights = self._gossip
         if among is not None:
             weights = np.where(among[:, None] == among[None, :], weights, 0.0)
         members = self._nobody if hand_over is None else hand_over
-        self._ask(t, 0, weights, members, offers, self._everyone if asking is None else asking)
+        asking = self._everyone if asking is None else asking
+        self._ask(t, 0, weights, members, offers, asking, charge_asker=charge_asker)
 
     def pull_peer(self, t: int, offers: IntArray, members: IntArray) -> None:
-        """Let every learner ask a random peer of its group. ``members`` is like ``hand_over`` in `pull`."""
+        """Let every learner ask a random peer, outside the graph. ``members`` is like ``hand_over`` in `pull`."""
         self._ask(t, 2 * self.n_learners, self._peers(members).astype(np.float64), self._nobody, offers, self._everyone)
 
     def pull_all_peers(self, t: int, offers: IntArray, members: IntArray, topic: str = "") -> None:
@@ -107,20 +132,42 @@ class Network:
 
     # --- arrays
 
+    def pull_array(self, t: int, values: NDArray[Any] | Responder, *, request_bits: IntArray | int = 0) -> None:
+        """Let every learner ask one partner for an array. Partners are drawn as in `pull`; `received` has the replies.
+
+        Args:
+            t: Round.
+            values: The reply of each learner, shape (N, ..., B); each number costs the bits of its type. Or, for
+                replies that depend on the request or vary in length, a function. It gets the partner of each learner,
+                (N, B), with -1 for none. It returns the reply to each learner, (N, ..., B), and its bits, (N, B).
+            request_bits: Size of each learner's request, shape (N, B) or one for all. It is counted with the reply.
+        """
+        any_arm = np.zeros_like(self.messages)
+        sender, _, _, partner = self._links.ask(t, 0, self._gossip, self._nobody, any_arm, self._everyone, bits=0)
+        reply_bits: IntArray | int
+        if callable(values):
+            replies, reply_bits = values(partner)
+            self._links.row_bits(replies)  # checks the shape
+        else:
+            reply_bits = self._links.row_bits(values)
+            replies = np.take_along_axis(values, _like(np.maximum(partner, 0), values), axis=0)
+        self.bits += (partner >= 0) * (request_bits + reply_bits)
+        replies = np.where(_like(sender >= 0, replies), replies, replies.dtype.type(0))
+        self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender[:, None], replies[:, None], t))
+
     def send(self, t: int, values: NDArray[Any]) -> None:
         """Let every learner send its row of ``values``, shape (N, ..., B), to all whose neighbour it is.
 
         Each number costs the bits of its type: 64 for float64, 8 for int8, 1 for bool.
         """
         pairs, position = self._edges
-        arrives = self._links.carry(t, pairs, values, both_ways=False)
+        arrives = self._links.carry(t, pairs, self._links.row_bits(values))
         n_learners, size = self.messages.shape
         sender = np.full((n_learners, position.max(initial=0) + 1, size), -1)
         sender[pairs[:, 0], position] = np.where(arrives, pairs[:, 1:], -1)
         copies = np.zeros((*sender.shape[:2], *values.shape[1:]), dtype=values.dtype)
-        arrives = np.expand_dims(arrives, tuple(range(1, values.ndim - 1)))
-        copies[pairs[:, 0], position] = np.where(arrives, values[pairs[:, 1]], values.dtype.type(0))
-        self._arrays_under_way.setdefault(t + self._links.delay, []).append(Arrays(sender, copies, t))
+        copies[pairs[:, 0], position] = np.where(_like(arrives, values), values[pairs[:, 1]], values.dtype.type(0))
+        self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender, copies, t))
 
     def received(self, t: int) -> list[Arrays]:
         """Return the arrays that arrive in round t, in the order in which they were sent."""
@@ -137,6 +184,27 @@ class Network:
         together = np.ones(self._gossip.shape, dtype=np.bool_) if members is None else self._peers(members)
         return Mixer(self._links, metropolis(self._gossip, together))
 
+    def route(self, t: int, sizes: IntArray) -> BoolArray:
+        """Count single messages between neighbours, and return whether each arrives. The caller keeps them meanwhile.
+
+        Args:
+            t: Round.
+            sizes: Bits of the message from the column's learner to the row's, shape (N, N, B); -1 for none.
+
+        Returns:
+            Whether it arrives in round ``t + delay``, shape (N, N, B).
+        """
+        pairs = self._edges[0]
+        arrives = np.zeros(sizes.shape, dtype=np.bool_)
+        arrives[self.hears] = self._links.carry(t, pairs, sizes[self.hears])
+        return arrives
+
+    def reported(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
+        """Return pulls and sums of rewards, both (N, K, B), as learners report them: malicious ones exaggerate."""
+        if self._adversary is None:
+            return pulls, sums
+        return self._adversary.false_statistics(pulls, sums)
+
     def charge(self, messages: IntArray, bits_each: int) -> None:
         """Count messages that a reference agent exchanges without gossip, for each learner: (N, 1) or (N, B)."""
         self.messages += messages
@@ -145,8 +213,7 @@ class Network:
     @cached_property
     def _edges(self) -> tuple[IntArray, IntArray]:
         """Pairs (learner, neighbour), shape (E, 2), and the position of each among the learner's, (E,)."""
-        hears = (self._gossip > 0) & ~np.eye(self.n_learners, dtype=np.bool_)
-        return np.ascontiguousarray(np.argwhere(hears)), np.cumsum(hears, axis=1)[hears] - 1
+        return np.ascontiguousarray(np.argwhere(self.hears)), np.cumsum(self.hears, axis=1)[self.hears] - 1
 
     def _peers(self, members: IntArray) -> BoolArray:
         """Whether the column's learner is another member of the row's group, shape (N, N)."""
@@ -163,6 +230,8 @@ class Network:
         offers: IntArray,
         asking: BoolArray,
         topic: str = "",
+        *,
+        charge_asker: bool = False,
     ) -> None:
         """Ask with the random numbers from ``slot`` on, which is 0 for partners from the gossip matrix."""
         shape = self.messages.shape  # compiled code does not check it
@@ -176,8 +245,17 @@ class Network:
         if (largest := offers.max()) >= self._n_arms:
             raise ValueError(
                 f"offers must be arms 0..{self._n_arms - 1}, or -1 for no reply, got {largest}: for other numbers, use "
-                "network.send"
+                "network.send or network.pull_array"
             )
-        sender, receiver, arm = self._links.ask(t, slot, weights, members, offers, asking, self.bits_per_message)
+        if self._adversary is not None:
+            offers = self._adversary.false_offers(t, offers)
+        sender, receiver, arm, _ = self._links.ask(
+            t, slot, weights, members, offers, asking, self.bits_per_message, charge_asker=charge_asker
+        )
         replies = Messages(sender, receiver, arm, slot > 0, t, topic)
-        self._under_way.setdefault(t + self._links.delay, []).append(replies)
+        self._under_way.setdefault(t + self.delay, []).append(replies)
+
+
+def _like(flags: NDArray[Any], values: NDArray[Any]) -> NDArray[Any]:
+    """View (n, B) as (n, 1, ..., 1, B), so that it broadcasts against ``values``."""
+    return np.expand_dims(flags, tuple(range(1, values.ndim - 1)))

@@ -26,23 +26,32 @@ _LEARNERS = 24  # the default of the environment
 
 
 def gossip_matrix(
-    network: str | Sequence[Sequence[float]], bandit: IntArray, edge_probability: float | None, seed: int
+    network: str | Sequence[Sequence[float]],
+    bandit: IntArray,
+    edge_probability: float | None,
+    seed: int,
+    connect_bandits: bool = False,
 ) -> FloatArray:
     """Probability that the row's learner asks the column's, shape (N, N), checked.
 
     Args:
         network: One of `NETWORKS`, each uniform over neighbours, or N lists of N numbers.
         bandit: The bandit that each learner learns, shape (N,).
-        edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None. The graph is drawn anew until the
-            learners of each bandit are connected.
+        edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None.
         seed: Decides the random graph, the same for all replications.
+        connect_bandits: Draw the random graph anew until the learners of each bandit are connected.
     """
     if edge_probability is not None and network != "erdos_renyi":
         raise ValueError(f"edge_probability={edge_probability} applies only to network='erdos_renyi': leave it out")
+    if connect_bandits and network != "erdos_renyi":
+        raise ValueError("connect_bandits=True applies only to network='erdos_renyi': leave it out")
     if not isinstance(network, str):
         return _stochastic(network, bandit.size)
+    if network == "erdos_renyi":
+        probability = 0.3 if edge_probability is None else edge_probability
+        return _in_proportion(_random_graph(bandit, probability, seed, connect_bandits).astype(np.float64))
     if network in NETWORKS:
-        return _in_proportion(_edges(network, bandit, 0.3 if edge_probability is None else edge_probability, seed))
+        return _in_proportion(_edges(network, bandit))
     raise ValueError(
         f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, or the name of a file, such as network.csv, "
         f"got '{network}'"
@@ -69,6 +78,8 @@ def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
     learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(float(n)))
     names = given_names(parameters.get("learner_names"), learners)
     keyed = by_name(assignment, "assignment")
+    if keyed is not None and not all(isinstance(bandit, Real) for bandit in keyed.values()):
+        raise ValueError(f"assignment must be the number of a bandit for each learner, got {assignment!r:.60}")
     size = None
     if names is not None:
         size = len(names)
@@ -196,13 +207,14 @@ def _stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
 
 
 def _in_proportion(weights: FloatArray) -> FloatArray:
-    """Rows in proportion to the weights, zero where they are."""
+    """Divide each row by its sum; a row of zeros stays."""
     total = weights.sum(axis=1, keepdims=True)
     shares: FloatArray = np.divide(weights, total, out=np.zeros_like(weights), where=total > 0)
     return shares
 
 
-def _edges(network: str, bandit: IntArray, edge_probability: float, seed: int) -> FloatArray:
+def _edges(network: str, bandit: IntArray) -> FloatArray:
+    """Adjacency matrix of a named graph that is not random."""
     n = bandit.size
     learner = np.arange(n)
     apart = learner[:, None] - learner[None, :]
@@ -214,18 +226,16 @@ def _edges(network: str, bandit: IntArray, edge_probability: float, seed: int) -
         edges = (apart != 0) & ((apart % n == 1) | (-apart % n == 1))
     elif network == "star":
         edges = (apart != 0) & ((learner[:, None] == 0) | (learner[None, :] == 0))
-    elif network == "grid":
+    else:  # a grid, as square as n allows
         width = next(w for w in range(int(np.sqrt(n)), 0, -1) if n % w == 0)
         row, column = learner // width, learner % width
         steps = np.abs(row[:, None] - row[None, :]) + np.abs(column[:, None] - column[None, :])
         edges = steps == 1
-    else:
-        edges = _random_graph(bandit, edge_probability, seed)
     return np.asarray(edges, dtype=np.float64)
 
 
-def _random_graph(bandit: IntArray, edge_probability: float, seed: int) -> BoolArray:
-    """Erdos-Renyi graph, drawn anew until the learners of each bandit are connected among themselves."""
+def _random_graph(bandit: IntArray, edge_probability: float, seed: int, connect_bandits: bool) -> BoolArray:
+    """Erdos-Renyi graph; to ``connect_bandits``, it is drawn anew until each one's learners are connected."""
     if not 0 < edge_probability <= 1:
         raise ValueError(f"edge_probability must lie in (0, 1], got {edge_probability}")
     n = bandit.size
@@ -237,11 +247,11 @@ def _random_graph(bandit: IntArray, edge_probability: float, seed: int) -> BoolA
         edges = np.zeros((n, n), dtype=np.bool_)
         edges[upper] = stream.uniforms(attempt, upper[0].size)[:, 0] < edge_probability
         edges |= edges.T
-        if reached(edges & alike, firsts).all():
+        if not connect_bandits or reached(edges & alike, firsts).all():
             return edges
     raise ValueError(
         f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
-        f"in {_ATTEMPTS} attempts. Increase edge_probability."
+        f"in {_ATTEMPTS} attempts. Increase edge_probability, or leave out connect_bandits."
     )
 
 

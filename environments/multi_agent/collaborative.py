@@ -10,8 +10,13 @@ neighbours. By gossip, a bandit's best arm reaches all its learners only under t
 hold it (coverage). And they must be connected among themselves, because learners of other bandits do not keep
 recommending it.
 
-The reference instance is this project's own. With ``g = 0.6180339887498949``, bandit m has the means
-``0.8 frac((k + 1) g (m + 1))``, except for 0.95 at its best arm ``m floor(K / M)`` and 0.85 at the next arm.
+Malicious learners get false rewards, which the log has, too, and send false messages: see `bandits.network.adversary`.
+Their regret counts as 0, so that group regret is that of the honest ones.
+
+Both named instances are this project's own. With ``g = 0.6180339887498949``, arm k of bandit m has the mean
+
+    "reference"    0.8 frac((k + 1) g (m + 1)), but 0.95 at its best arm m floor(K / M), and 0.85 at the next arm
+    "similar"      0.1 + 0.8 frac((k + 1) g) + spread (2 frac((k + 1) (m + 1) sqrt(2)) - 1)
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -27,22 +32,27 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
 from bandits.io.graphs.graph import describe, numbered
 from bandits.network import Design, Network
+from bandits.network.adversary import Adversary, Attack
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import lean_kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair, uniform_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Abilities, Bound, Feedback, FloatArray, IntArray, Problem, method
+from bandits.protocol import Abilities, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 from .._checks import at_least, implied, matrix
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
-from ._gossip_matrix import gossip_matrix, reached, resolve
+from ._gossip_matrix import gossip_matrix, resolve
+from ._spreading import Unreached, spreading_warnings, unreached
 
 __all__ = ["Collaborative", "reference_means"]
+
+_GOLDEN = 0.6180339887498949
 
 
 @lean_kernel
@@ -83,18 +93,22 @@ def pay(
             reward[g, b] = own[unsigned(arm[g, b])]
         for b in range(arm.shape[1]):
             mean = reward[g, b]
-            reward[g, b] = mean + sd * z[b] if sd >= 0.0 else 1.0 if z[b] < mean else 0.0
+            success = 1.0 if z[b] < mean else 0.0
+            reward[g, b] = mean + sd * z[b] if sd >= 0.0 else success
             regret[g, b] = best - mean
 
 
 @lean_kernel
 def play_round(
     key: Key, means: FloatArray, top: FloatArray, sd: float, everyone: IntArray, noise: FloatArray,
-    t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
+    t: int, action: IntArray, reward: FloatArray, regret: FloatArray, total_regret: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Draw the noise of round t, and `pay` all learners."""
+    """Draw the noise of round t, `pay` all learners, and add up each one's regret, (N, B)."""
     draw_noise(key, t, sd >= 0.0, noise)
     pay(means, top, sd, everyone, noise, action, reward, regret)
+    for i in range(regret.shape[0]):
+        for b in range(regret.shape[1]):
+            total_regret[i, b] += regret[i, b]
 
 
 @register_environment("collaborative", source="Chawla, Vial, Shakkottai and Srikant (2023)")
@@ -104,8 +118,8 @@ class Collaborative(BaseEnvironment):
     Args:
         n_learners: Number of learners N, the agents of the multi-agent system.
         n_bandits: Number of bandits M. Leave it out if ``means`` are given.
-        n_arms: Number of arms K of the reference instance. Leave it out if ``means`` are given.
-        means: M lists of K means instead of the reference instance, or the name of a file with them.
+        n_arms: Number of arms K of a named instance. Leave it out if ``means`` are given.
+        means: M lists of K means instead of a named instance, or the name of a file with them.
         rewards: "bernoulli" or "gaussian".
         sd: Standard deviation of Gaussian rewards.
         assignment: The bandit of each learner, as a list or by name. Default: learner i learns bandit i mod M.
@@ -124,6 +138,14 @@ class Collaborative(BaseEnvironment):
         splits: Network partitions [first round, last round, n], in which nothing passes between the learners below n
             and the others.
         learner_names: Name of each learner, in order. Default: the names of the network's nodes.
+        instance: The means, unless they are given: "reference", with very different bandits, or "similar", with
+            bandits that all deviate a little from the same means.
+        spread: Largest deviation of a mean, for "similar" only; at most 0.1 for Bernoulli rewards. None means 0.05.
+        connect_bandits: Draw "erdos_renyi" anew until the learners of each bandit are connected among themselves, as
+            gossip of arms needs. Edges are then more frequent within a bandit than between bandits.
+        malicious: The learners that recommend bad arms and report false statistics. Their regret does not count.
+        attack: Their lie: "hide_best" (the best arm never pays), "invert" (high rewards are low), "praise_worst" (the
+            five worst arms always pay), or "forge" ("hide_best", also in the name of others whose records they relay).
     """
 
     examples = (
@@ -148,8 +170,9 @@ class Collaborative(BaseEnvironment):
             "splits": [[10, 30, 2]],
             "peers": 2,
         },
+        {"n_learners": 4, "n_bandits": 2, "n_arms": 7, "instance": "similar"},
     )
-    later_parameters = ("learner_names",)
+    later_parameters = ("learner_names", "instance", "spread", "connect_bandits", "malicious", "attack")
     naming_parameters = ("learner_names",)
     resolve = staticmethod(resolve)
 
@@ -173,8 +196,17 @@ class Collaborative(BaseEnvironment):
         away: Sequence[Sequence[int]] = (),
         splits: Sequence[Sequence[int]] = (),
         learner_names: Sequence[str] | None = None,
+        instance: Literal["reference", "similar"] = "reference",
+        spread: float | None = None,
+        connect_bandits: bool = False,
+        malicious: Sequence[int] = (),
+        attack: Attack = "hide_best",
     ) -> None:
-        self.means = _means(means, n_bandits, n_arms, rewards)
+        _check_instance(instance, means, spread, rewards)
+        if means is None:
+            self.means = _named_means(instance, n_bandits, n_arms, spread)
+        else:
+            self.means = _given_means(means, n_bandits, n_arms, rewards)
         self.bandit = _assignment(assignment, n_learners, self.means.shape[0])
         at_least("sd", sd, 0)
         at_least("delay", delay, 0)
@@ -186,27 +218,29 @@ class Collaborative(BaseEnvironment):
         if peers is not None:
             at_least("peers", peers, 1)
         n_arms = self.means.shape[1]
-        self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed)
+        self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits)
         self.note = None if isinstance(network, str) else _network_note(self.gossip)
         self._names = learner_names or numbered(n_learners)
-        self.network = Network(
-            streams.network, self.gossip, n_arms, delay=delay, loss=loss, budget=budget, away=away, splits=splits
-        )
-        self._messages_end = budget is not None or loss == 1
-        self.best = np.argmax(self.means, axis=1).astype(np.int64)
-        self._gaps = self.means.max(axis=1, keepdims=True) - self.means
+        self.honest = _honest(malicious, attack, n_learners)
         self._gaussian = rewards == "gaussian"
         self._sd = sd if self._gaussian else -1.0
+        self._adversary = None if self.honest.all() else self._adversary_of(streams, attack)
+        faults: dict[str, Any] = {"delay": delay, "loss": loss, "budget": budget, "away": away, "splits": splits}
+        self.network = Network(streams.network, self.gossip, n_arms, adversary=self._adversary, **faults)
+        self._false_rewards = True
+        self.best = np.argmax(self.means, axis=1).astype(np.int64)
+        self._gaps = self.means.max(axis=1, keepdims=True) - self.means
         self._key = streams.reward.key
         shape = (n_learners, streams.size)
         self._noise = empty(shape)
         self._arms = self.means[self.bandit], self.means.max(axis=1)[self.bandit], self._sd
         self._feedback = Feedback(empty(shape), empty(shape))
+        self._total_regret = np.zeros(shape)
         self._has_played = np.zeros(n_learners, dtype=np.bool_)
         self._played = np.empty(shape, dtype=np.int64)
-        self._in_turn = False  # whether anybody has played in this round yet
+        self._in_turn = False  # whether any learner has played in this round yet
         self._everyone = np.arange(n_learners)
-        self._holds: Any = None
+        self._watched: SupportsActiveArms | None = None
         self.problem = Problem(
             n_arms=n_arms,
             noise_sd=np.full(n_arms, sd) if self._gaussian else None,
@@ -215,6 +249,13 @@ class Collaborative(BaseEnvironment):
             network=self.network,
             design=Design(self.bandit, peers),
         )
+
+    def _adversary_of(self, streams: Streams, attack: Attack) -> Adversary:
+        extremes = (0.0, 1.0)
+        if self._gaussian:
+            extremes = (self.means.min() - self._sd, self.means.max() + self._sd)
+        liars = np.flatnonzero(~self.honest)
+        return Adversary(streams.network, liars, attack, self.means[self.bandit[liars]], extremes)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
@@ -226,7 +267,12 @@ class Collaborative(BaseEnvironment):
                 )
             self._has_played[:] = self._in_turn = False
         out = self._feedback
-        play_round(self._key, *self._arms, self._everyone, self._noise, t, action, out.reward, out.regret)
+        results = (out.reward, out.regret, self._total_regret)
+        play_round(self._key, *self._arms, self._everyone, self._noise, t, action, *results)
+        if self._adversary is not None:
+            out.regret[self._adversary.learners] = 0.0
+            if self._false_rewards:
+                self._adversary.falsify_rewards(action, out.reward)
         return out
 
     def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
@@ -253,19 +299,28 @@ class Collaborative(BaseEnvironment):
 
     def watch(self, agent: Any) -> None:
         """Log from now on which learners hold their bandit's best arm, if the agent says so."""
-        self._holds = method(agent, "holds")
+        if supports(agent, SupportsActiveArms):
+            self._watched = agent
+        self._false_rewards = not Abilities.of(agent).shares_outside_network  # no fault affects such a reference
 
     def log(self, t: int) -> dict[str, Any]:
-        """Cumulative messages and bits of each learner, and whether it holds its bandit's best arm, each (N, B)."""
+        """Each learner's messages and bits so far, and whether it holds its bandit's best arm, each (N, B).
+
+        ``worst_regret`` has the regret of the honest learner that has most, and 0 for all others, so that its sum over
+        learners is their maximum.
+        """
+        regret = self._total_regret * self.honest[:, None]
+        is_worst = self._everyone[:, None] == regret.argmax(axis=0)
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
-        if self._holds is not None:
-            held = [self._holds(arm) for arm in self._best_arms]
+        columns["worst_regret"] = regret * is_worst
+        if self._watched is not None:
+            held = [self._watched.holds(arm) for arm in self._best_arms]
             columns["holders"] = np.logical_or.reduce(held).astype(np.int64)
         return columns
 
     @cached_property
     def _best_arms(self) -> list[IntArray]:
-        """Each learner's first best arm, its second, and so on, each (N,); who has fewer repeats the last."""
+        """Each learner's first best arm, its second, and so on, each (N,); a learner with fewer repeats its last."""
         tied = (self._gaps == 0.0)[self.bandit]
         rank = np.cumsum(tied, axis=1)
         last = tied.sum(axis=1)
@@ -275,33 +330,11 @@ class Collaborative(BaseEnvironment):
         """Warn of learners that a bandit's best arm cannot reach, and pass on the agent's own warnings."""
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
-        if unreached := self._unreached(agent):
-            lines.append("its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(unreached))
-        return lines
+        return lines + spreading_warnings(agent, self.network, self._unreached(agent), self._names)
 
-    def _unreached(self, agent: Any) -> list[str]:
-        """For each bandit, the learners that none of its best arms reaches, and why."""
-        keeps = method(agent, "keeps")
-        if keeps is None:
-            return []
-        edges = self.gossip > 0
-        if isinstance(contacts := getattr(agent, "contacts", None), np.ndarray) and contacts.shape == edges.shape:
-            edges = edges | (contacts != 0)
-        if Abilities.of(agent).knows_bandits:
-            edges = edges & (self.bandit[:, None] == self.bandit)
+    def _unreached(self, agent: Any) -> list[Unreached]:
         best = (self._gaps == 0.0)[self.bandit]
-        served, has_source = np.zeros((2, len(self.bandit)), dtype=np.bool_)
-        for arm in np.flatnonzero(best.any(axis=0)):
-            keen = best[:, arm]  # who goes on recommending this arm once they know it
-            sources = keen & keeps(np.full_like(self.bandit, arm)).all(axis=1)
-            served |= keen & reached(edges & keen[None, :] & keen[:, None], sources)
-            has_source |= keen & sources.any()
-        unreached = []
-        for m in np.unique(self.bandit[~served]):  # whom none of its best arms reaches
-            missed = np.flatnonzero(~served & (self.bandit == m))
-            cause = "no path of gossip" if has_source[missed[0]] else f"nobody keeps arm {self.best[m]}"
-            unreached.append(f"bandit {m}: learners {', '.join(self._names[i] for i in missed.tolist())} ({cause})")
-        return unreached
+        return unreached(agent, self.network, self.bandit, best & self.honest[:, None])
 
     def bound(self) -> Bound:
         """Lower bound on the group regret of any policy, even one that pools all rewards and knows who shares a bandit.
@@ -310,7 +343,8 @@ class Collaborative(BaseEnvironment):
 
         Provenance: this project's derivation.
         """
-        return Bound("lower bound, full cooperation", np.array([self._terms().sum()]))
+        terms = self._terms()[np.unique(self.bandit[self.honest])]
+        return Bound("lower bound, full cooperation", np.array([terms.sum()]))
 
     def more_bounds(self) -> tuple[Bound, ...]:
         """Lower bound on the group regret of policies that use a message only as a recommendation of an arm.
@@ -322,15 +356,17 @@ class Collaborative(BaseEnvironment):
 
         Provenance: this project's derivation.
         """
-        constant = self._terms()[:, np.unique(self.best)][self.bandit].sum()
+        constant = self._terms()[:, np.unique(self.best)][self.bandit[self.honest]].sum()
         return (Bound("lower bound, context unaware", np.array([constant])),)
 
     def upper_bound_of(self, agent: Any) -> float | None:
         """An agent's guarantee on group regret per ln T; None if it has none, or the best arms cannot spread."""
-        of_learners = method(agent, "upper_bound")
-        if of_learners is None or self._messages_end or self._unreached(agent):
+        messages_end = self.network.silent or "budget" in self.network.faults
+        if messages_end or self._adversary is not None or not supports(agent, SupportsUpperBound):
             return None
-        constants = of_learners(self._gaps[self.bandit])
+        if self._unreached(agent):
+            return None
+        constants = agent.upper_bound(self._gaps[self.bandit])
         return None if constants is None else float(np.sum(constants))
 
     def _terms(self) -> FloatArray:
@@ -344,7 +380,7 @@ def reference_means(n_bandits: int, n_arms: int) -> FloatArray:
     """The reference instance, shape (M, K)."""
     m = np.arange(n_bandits)[:, None]
     k = np.arange(n_arms)[None, :]
-    means: FloatArray = 0.8 * np.modf((k + 1) * 0.6180339887498949 * (m + 1))[0]
+    means: FloatArray = 0.8 * np.modf((k + 1) * _GOLDEN * (m + 1))[0]
     best = np.arange(n_bandits) * (n_arms // n_bandits)
     means[np.arange(n_bandits), (best + 1) % n_arms] = 0.85
     means[np.arange(n_bandits), best] = 0.95
@@ -359,16 +395,45 @@ def _network_note(gossip: FloatArray) -> str:
     return f"Network: {describe(asks)}; an edge from i to j lets i hear j."
 
 
-def _means(
-    means: Sequence[Sequence[float]] | None, n_bandits: int | None, n_arms: int | None, rewards: str
+def _check_instance(instance: str, means: Any, spread: float | None, rewards: str) -> None:
+    if means is not None and instance != "reference":
+        raise ValueError(f"instance='{instance}' and means both give the means: leave out one of them")
+    if spread is None:
+        return
+    if instance != "similar":
+        raise ValueError(f"spread={spread} applies only to instance='similar': leave it out")
+    at_least("spread", spread, 0)
+    if rewards == "bernoulli" and spread > 0.1:
+        raise ValueError(f"spread must be at most 0.1, got {spread}: the mean of a Bernoulli arm lies in [0, 1]")
+
+
+def _named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread: float | None) -> FloatArray:
+    """Means (M, K) of a named instance."""
+    n_bandits = 4 if n_bandits is None else n_bandits
+    n_arms = 40 if n_arms is None else n_arms
+    if instance == "similar":
+        at_least("n_bandits", n_bandits, 1)
+        at_least("n_arms", n_arms, 1)
+        return _similar_means(n_bandits, n_arms, 0.05 if spread is None else spread)
+    if n_bandits < 1 or n_arms < n_bandits:
+        raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
+    return reference_means(n_bandits, n_arms)
+
+
+def _similar_means(n_bandits: int, n_arms: int, spread: float) -> FloatArray:
+    """The instance of similar bandits, shape (M, K)."""
+    m = np.arange(n_bandits)[:, None]
+    k = np.arange(n_arms)[None, :]
+    common = 0.1 + 0.8 * np.modf((k + 1) * _GOLDEN)[0]
+    deviation = 2.0 * np.modf((k + 1) * (m + 1) * np.sqrt(2.0))[0] - 1.0
+    means: FloatArray = common + spread * deviation
+    return means
+
+
+def _given_means(
+    means: Sequence[Sequence[float]], n_bandits: int | None, n_arms: int | None, rewards: str
 ) -> FloatArray:
     """Means (M, K), checked."""
-    if means is None:
-        n_bandits = 4 if n_bandits is None else n_bandits
-        n_arms = 40 if n_arms is None else n_arms
-        if n_bandits < 1 or n_arms < n_bandits:
-            raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
-        return reference_means(n_bandits, n_arms)
     rows = matrix("means", means, "bandit", "arm")
     implied("n_bandits", n_bandits, rows.shape[0], "means")
     implied("n_arms", n_arms, rows.shape[1], "means")
@@ -393,6 +458,19 @@ def _assignment(assignment: Sequence[int] | None, n_learners: int, n_bandits: in
         if m not in assignment:
             raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
     return np.array(assignment, dtype=np.int64)
+
+
+def _honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> BoolArray:
+    """Mark the learners that are not malicious, (N,), checked."""
+    if attack != "hide_best" and not malicious:
+        raise ValueError(f"attack='{attack}' needs malicious learners: name them, such as malicious=[0]")
+    for learner in malicious:
+        if not 0 <= learner < n_learners:
+            raise ValueError(f"malicious must list learners 0..{n_learners - 1}, got {learner}")
+    honest = ~np.isin(np.arange(n_learners), malicious)
+    if not honest.any():
+        raise ValueError(f"all {n_learners} learners are malicious, so there is no regret to count: leave one out")
+    return honest
 
 
 def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:

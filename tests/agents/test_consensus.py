@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -224,6 +225,21 @@ def test_learners_of_different_bandits_never_mix(name):
     peers = TWO.with_parameters(peers=3)
     differs = play(*build(peers, agent(name)), 99) != play(*build(peers, agent(name)), 99, flip)
     assert differs.any(axis=(0, 2)).tolist() == [True, False] * 3
+
+
+@pytest.mark.parametrize("name", ["consensus_ucb", "consensus_thompson"])
+def test_a_learner_that_is_cut_off_counts_its_rewards_once_and_shares_them_later(name):
+    away = FIVE.with_parameters(away=[[0, 1, 30]])
+    for version, horizon, counted in ((None, 30, 30), (1, 30, 150), (None, 90, 450)):
+        env, player = build(away, replace(agent(name), version=version))
+        play(env, player, horizon)
+        assert 5 * player.estimates()[0][0].sum(axis=0) == pytest.approx(counted, rel=1e-6)
+
+
+@pytest.mark.parametrize(("name", "fault"), [("consensus_ucb", FAULTS[4]), ("dducb", FAULTS[2])], ids=str)
+def test_counts_that_a_fault_inflates_are_warned_of(name, fault):
+    env, player = build(FIVE.with_parameters(**fault), agent(name))
+    assert "as if all peers had contributed" in env.remarks(player)[0]
 
 
 def test_peers_without_a_link_are_warned_of():

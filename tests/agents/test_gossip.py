@@ -125,8 +125,10 @@ ONE_A_PHASE = [
 def test_messages_are_one_per_learner_and_phase_and_one_more_with_peers(spec, per_phase):
     env, player = build(TWO, spec)
     play(env, player, 130)  # phases end in rounds 1, 8, 27, 64, 125
-    assert (env.log(130)["messages"] == 5 * per_phase).all()
-    assert (env.log(130)["bits"] == 5 * per_phase * 4).all(), "12 arms have numbers of 4 bits"
+    messages = env.log(130)["messages"]
+    assert (messages.mean(axis=0) == 5 * per_phase).all()
+    assert (messages == 5).all() or per_phase == 2, "a reply that is handed over counts for the peer that gets it"
+    assert (env.log(130)["bits"] == 4 * messages).all(), "12 arms have numbers of 4 bits"
 
 
 # --- information moves along messages only
@@ -150,7 +152,13 @@ def influence(env_spec: Spec, spec: Spec, source: int, change):
             passed.extend((t, m.sender.copy(), m.receiver.copy()) for m in arrived)
             return arrived
 
+        def spy_on_arrays(t, received=env.network.received, passed=passed):
+            arrived = received(t)
+            passed.extend((t, m.sender[:, 0].copy(), np.indices(m.sender[:, 0].shape)[0]) for m in arrived)
+            return arrived
+
         env.network.arrivals = spy
+        env.network.received = spy_on_arrays
         runs.append(play(env, player, change=change if altered else lambda t, reward: None))
         heard.append(passed)
     reached = np.zeros_like(runs[0], dtype=bool)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import warnings
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -121,6 +122,51 @@ def test_who_is_away_neither_asks_nor_replies_until_it_returns():
         assert (reply.arm[[0, 2, 3]] >= 0).any(axis=1).all()
 
 
+@pytest.mark.parametrize("fault", [{"away": [[0, 5, 20]]}, {"splits": [[5, 20, 1]]}], ids=str)
+def test_a_message_is_lost_if_its_link_is_down_when_it_is_due(fault):
+    network = Network(Streams(1, 1).network, complete(2), 4, delay=3, **fault)
+    for t in (1, 2):
+        network.pull(t, offers(2, 1))
+        network.send(t, offers(2, 1))
+        network.pull_array(t, offers(2, 1))
+    for t, arrives in ((4, True), (5, False)):
+        assert [(m.sender >= 0).any() for m in network.arrivals(t) + network.received(t)] == [arrives] * 3
+    assert (network.messages == 6).all()
+
+
+def test_a_reply_that_is_handed_over_counts_for_its_receiver():
+    network = Network(Streams(0, 3).network, complete(12), 8, budget=5)
+    groups, received = Design(np.arange(12) % 2).groups(6), np.zeros((12, 3), dtype=int)
+    for t in range(1, 5):
+        network.pull(t, np.zeros((12, 3), dtype=np.int64), hand_over=groups)
+        (reply,) = network.arrivals(t)
+        received += (reply.receiver == np.arange(12)[:, None, None]).sum(axis=1)
+    assert (received == network.messages).all()
+    assert received[:2].min() == received.max() == 5, "learners 0 and 1 are in charge of arm 0"
+
+
+def test_an_array_is_pulled_from_the_partner_that_an_arm_would_be_pulled_from():
+    network = Network(Streams(1, 50).network, complete(4), 8, loss=0.3, delay=2)
+    values = np.random.default_rng(0).random((4, 3, 50)).astype(np.float32)
+    network.pull_array(7, values, request_bits=5)
+    assert (network.bits == 3 * 32 + 5).all()
+    network.pull(7, offers(4, 50))
+    (arms,), (arrays,) = network.arrivals(9), network.received(9)
+    assert (arrays.sender[:, 0] == arms.sender).all()
+    for (i, b), sender in np.ndenumerate(arms.sender):
+        assert (arrays.values[i, 0, :, b] == (values[sender, :, b] if sender >= 0 else 0)).all()
+
+
+def test_a_reply_that_depends_on_the_request_has_its_own_size():
+    network = Network(Streams(1, 9).network, complete(4), 8, budget=1)
+    for t in (1, 2):
+        network.pull_array(t, lambda partner: (10 * partner, partner + 1))
+    (first,), (second,) = network.received(1), network.received(2)
+    assert (first.values == 10 * first.sender).all()
+    assert (network.bits == first.sender[:, 0] + 1).all()
+    assert (second.sender == -1).all()
+
+
 def test_no_message_passes_between_the_parts_of_a_split_network_until_it_heals():
     network = Network(Streams(1, 500).network, complete(5), 8, splits=[[5, 6, 2]])
     for t in (4, 5, 6, 7):
@@ -169,14 +215,50 @@ def test_a_population_that_cannot_spread_an_arm_is_told_so():
             name="x", environments=[ring], agents=[agent("gosine_context_unaware")], horizon=9, replications=2
         ).cells()
     with warnings.catch_warnings():
-        warnings.simplefilter("error")  # peers reach each other without the ring, and no communication needs no path
+        warnings.simplefilter("error")  # no communication needs no path
         Experiment(
             name="x",
             environments=[ring],
-            agents=[agent("gosine_context_aware", r=2), agent("isolated_ucb"), agent("centralised_ucb")],
+            agents=[agent("clustered_thompson"), agent("isolated_ucb"), agent("centralised_ucb")],
             horizon=9,
             replications=2,
         ).cells()
+
+
+@pytest.mark.parametrize("name", ["gosine_context_aware", "chawla_context_aware"])
+def test_peers_that_are_no_neighbours_are_said_to_talk_outside_the_graph(name):
+    (line,) = agent_remarks(environment("collaborative", n_learners=8, n_arms=16, network="ring"), name)
+    assert line.startswith("peers talk outside the graph, such as learners 0 and 4")
+    assert agent_remarks(TWO, name) == []
+
+
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        ({"loss": 1.0}, "expect linear regret, bandit 0: learners 2, 4 (no message arrives)"),
+        ({"budget": 0}, "(no message arrives)"),
+        ({"budget": 5}, "when its budget of messages ends has linear regret"),
+    ],
+    ids=str,
+)
+def test_gossip_without_enough_messages_is_warned_of(fault, words):
+    (line,) = agent_remarks(TWO.with_parameters(**fault), "gossip")
+    assert words in line
+
+
+@pytest.mark.parametrize("name", ["gossip", "chawla_context_unaware"])
+def test_random_sticky_sets_need_paths_too(name):
+    for network, warned in (("ring", True), ("complete", False)):
+        env, player = build(environment("collaborative", network=network), agent(name, sticky="random"))
+        assert ("linear regret" in env.remarks(player)[-1]) == warned
+
+
+def test_each_bandit_has_sticky_sets_of_its_own_size_or_a_warning():
+    uneven = environment("collaborative", n_learners=5, n_bandits=2, n_arms=12, assignment=[0, 0, 0, 0, 1])
+    for version, sizes in ((None, [3, 3, 3, 3, 12]), (1, [12] * 5)):
+        _, player = build(uneven, replace(agent("gossip"), version=version))
+        assert sum(player.keeps(np.full(5, arm))[:, 0].astype(int) for arm in range(12)).tolist() == sizes
+    assert "all sticky sets have the 12 arms" in agent_remarks(uneven, "chawla_context_unaware")[0]
 
 
 def test_who_is_told_follows_from_the_gossip_that_the_agent_uses_and_from_all_best_arms():
@@ -198,7 +280,7 @@ def test_a_best_arm_that_nobody_keeps_is_named():
     means = [[0.1, 0.2, 0.3, 0.9, 0.1, 0.1, 0.1, 0.1], [0.9, 0.1, 0.1, 0.1, 0.2, 0.2, 0.1, 0.1]]
     spec = agent("gosine_context_unaware", sticky_size=1)
     env = environment("collaborative", n_learners=4, means=means)
-    with pytest.warns(UserWarning, match=r"bandit 0: learners 0, 2 \(nobody keeps arm 3\)"):
+    with pytest.warns(UserWarning, match=r"bandit 0: learners 0, 2 \(no honest learner keeps arm 3\)"):
         Experiment(name="x", environments=[env], agents=[spec], horizon=9, replications=2).cells()
 
 

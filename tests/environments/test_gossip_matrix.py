@@ -31,6 +31,16 @@ def test_named_networks_are_uniform_over_neighbours():
     assert (gossip("erdos_renyi", 24, edge_probability=0.4) == random).all(), "one graph for all batches"
 
 
+@pytest.mark.parametrize("connect", [False, True])
+def test_a_random_graph_favours_edges_within_a_bandit_only_on_request(connect):
+    spec = environment("collaborative", network="erdos_renyi", connect_bandits=connect)
+    edges = np.mean([spec.build(Streams(seed, 1)).network.hears for seed in range(20)], axis=0)
+    apart = np.subtract.outer(np.arange(24), np.arange(24))
+    within = edges[(apart % 4 == 0) & (apart != 0)].mean()
+    assert within > 0.38 if connect else within == pytest.approx(0.3, abs=0.04)
+    assert edges[apart % 4 != 0].mean() == pytest.approx(0.3, abs=0.02)
+
+
 def test_a_network_from_networkx_or_a_file(tmp_path):
     networkx = pytest.importorskip("networkx", reason="networkx is not installed: the extra dev has it")
     rows = [[0, 1, 0, 0], [0.5, 0, 0.5, 0], [0, 0.5, 0, 0.5], [0, 0, 1, 0]]

@@ -30,7 +30,10 @@ from .outline import Outline
 
 UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # what reading a damaged file may raise
 # Columns that earlier releases did not log, in cells with the same keys: one cell can have parts with and without them.
-LATER_COLUMNS = frozenset({"optimal", "optimal_sd", "optimal_quantile", "simple_regret"})
+LATER_COLUMNS = frozenset(
+    {"optimal", "optimal_sd", "optimal_quantile", "simple_regret"}
+    | {"worst_regret", "worst_regret_sd", "worst_regret_quantile"}
+)
 
 _FEW_VALUES = {"replication", "t", "step", "metric", "name", "optimal"}
 _FACTS_KEY = b"bandits"

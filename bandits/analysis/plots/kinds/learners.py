@@ -1,4 +1,4 @@
-"""Regret of each learner of a multi-agent bandit at one round, grouped by the bandit that it plays."""
+"""Regret of each learner of a multi-agent bandit, by the bandit that it plays: at one round, or as a curve."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
+from ....text.wording import count
 from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
 from ..bands import at_round, check_band, explained
-from ..panels import Grid, log_axes, moment, need_replications
+from ..panels import Grid, log_axes, moment, need_replications, time_axis
 from ..style import current, line_style, marker, plain_text
 
 if TYPE_CHECKING:
@@ -44,12 +45,7 @@ def draw_learners(
     _, log_y = log_axes(log, "", {"x": "it lists the learners"})
     check_band(band)
     chosen = opened.select(agents, environments)
-    cells = [facts for facts in chosen.cells if facts.learners > 1]
-    if not cells:
-        raise NotLogged(
-            "this run has no regret of single learners: kind 'learners' needs a multi-agent environment, run with "
-            "--per-learner, or extras=('learners',)"
-        )
+    cells = _logged_per_learner(chosen, "learners")
     values = {facts.cell: _of_learners(chosen, facts, at) for facts in cells}
     most = max(map(len, values.values()))
     need_replications(most)
@@ -70,6 +66,75 @@ def draw_learners(
     return grid.finish(explained(f"regret of each learner{moment(cells, at)}", band, most, "bars"))
 
 
+def draw_learner_curves(
+    opened: Log,
+    *,
+    agents: Sequence[str] | None = None,
+    environments: Sequence[str] | None = None,
+    log: str = "auto",
+) -> Figure:
+    """Draw each learner's mean regret over the rounds: a panel for each cell, and a colour for each bandit.
+
+    Panels of one environment have the same scale. Malicious learners are left out. `draw` explains the choices.
+
+    Raises:
+        BadParameter: ``log`` is wrong.
+        NotLogged: The run did not log its learners apart.
+        RunFolderError: No replication is finished yet.
+    """
+    log_t, log_y = log_axes(log, "")
+    chosen = opened.select(agents, environments)
+    cells = _logged_per_learner(chosen, "learner_curves")
+    regret = {facts.cell: _curves_of(chosen, facts) for facts in cells}
+    cells = [facts for facts in cells if len(regret[facts.cell])]
+    need_replications(cells)
+    titles = {facts.cell: f"{facts.agent} on {facts.environment}" for facts in cells}
+    n_bandits = 1 + max(max(facts.assignment, default=0) for facts in cells)
+    names = [f"bandit {m}" for m in range(n_bandits)]
+    if not 1 < n_bandits <= len(current().colours):  # a legend would tell nothing apart
+        names = []
+    grid = Grid.of(list(titles.values()), names)
+    for here in by_environment(cells).values():
+        panels = [grid.panels[titles[facts.cell]] for facts in here]
+        for facts, panel in zip(here, panels, strict=True):
+            _draw_curves(panel, facts, regret[facts.cell].mean(axis=0))
+            time_axis(panel, facts.checkpoints, log_t)
+            panel.set(ylabel="regret of a learner", yscale="log" if log_y else "linear")
+            grid.head(titles[facts.cell])
+        limits = np.array([panel.get_ylim() for panel in panels])
+        for panel in panels:
+            panel.set_ylim(limits.min() if log_y else 0, limits.max())
+    most = max(map(len, regret.values()))
+    return grid.finish(f"Mean cumulative regret of each learner, over {count(most, 'replication')}")
+
+
+def _logged_per_learner(chosen: Log, kind: str) -> list[CellInfo]:
+    """The cells that have a row for each learner."""
+    cells = [facts for facts in chosen.cells if facts.learners > 1]
+    if not cells:
+        raise NotLogged(
+            f"this run has no regret of single learners: kind '{kind}' needs a multi-agent environment, run with "
+            "--per-learner, or extras=('learners',)"
+        )
+    return cells
+
+
+def _curves_of(chosen: Log, facts: CellInfo) -> FloatArray:
+    """Regret of a cell at all checkpoints, (R, C, N)."""
+    rows = chosen.select([facts.agent], [facts.environment]).to_pandas(columns=["regret"])
+    regret = np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64)
+    return regret.reshape(-1, facts.checkpoints.size, facts.learners)
+
+
+def _draw_curves(panel: Any, facts: CellInfo, regret: FloatArray) -> None:
+    """Draw the mean regret (C, N) of the honest learners."""
+    malicious = facts.environment_parameters.get("malicious", ())
+    for learner, bandit in enumerate(facts.assignment or (0,) * facts.learners):
+        if learner not in malicious:
+            look = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
+            panel.plot(facts.checkpoints, regret[:, learner], label=f"bandit {bandit}", **look)
+
+
 def _of_learners(chosen: Log, facts: CellInfo, at: int | None) -> FloatArray:
     """Regret of a cell at the round, (R, N)."""
     rows = chosen.select([facts.agent], [facts.environment]).to_pandas(at=at or facts.horizon, columns=["regret"])
@@ -81,7 +146,12 @@ def _learner_axis(panel: Any, facts: CellInfo) -> FloatArray:
     bandit = np.array(facts.assignment or (0,) * facts.learners)
     x = np.argsort(np.argsort(bandit, kind="stable")).astype(np.float64)
     named = np.argsort(x)[:: -(-x.size // _MOST_TICKS)]
-    panel.set_xticks(x[named], named.tolist(), fontsize=current().sizes["small"])
+    learner_names = facts.environment_parameters.get("learner_names")
+    if learner_names:
+        ticks = [plain_text(learner_names[i]) for i in named]
+        panel.set_xticks(x[named], ticks, fontsize=current().sizes["small"], rotation=90)
+    else:
+        panel.set_xticks(x[named], named.tolist(), fontsize=current().sizes["small"])
     panel.set(xlim=(-0.5, x.size - 0.5), xlabel="learner")
     panel.grid(axis="x", visible=False)
     bandits = np.unique(bandit)

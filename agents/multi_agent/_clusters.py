@@ -1,0 +1,249 @@
+"""Clustering by Bayes factors: a learner finds those that share its bandit, and borrows their statistics.
+
+A *sample* here has the pulls and the sum of rewards of every arm, shape (2, K). With the evidence e_k of `_evidence`
+for arm k, the *similarity* of two samples is ``L(A, B) = sum over k of max(e_k(A, B), -4)``: no single arm can veto.
+From its own sample and the records of the H learners that it has heard of, a learner does this, each time from scratch:
+
+1. Fit the share p of them that play its bandit, by five steps of EM. Let o be the log odds of p.
+2. Begin with pool = own. In descending order of L(own, j), learner j joins the *cluster* and its pool if
+   ``L(pool, j) + o > 0``. Let G be the number that join.
+3. Arm k is *contested* if ``e_k(j, pool - j) < -2 - ln G`` for some j of the cluster.
+4. The weight of the robust prior is ``d = robust_weight + logistic(-L(own, pool - own) - o) + 4 c^2``, at most 1, where
+   c is the share of contested arms.
+5. Borrow nothing of a contested arm. Of the others, borrow at most ``4 (1 + own pulls)`` pulls from each member. Then
+   discount n borrowed pulls to ``n / (1 + n h)``, where h is the cluster's heterogeneity.
+6. The posterior odds of the informative prior against the robust one are ``exp(e_k(own, borrowed)) (1 - d) / d``.
+
+Every function but `borrow_all` sees the data of one learner only.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log
+from bandits.protocol import BoolArray, FloatArray, IntArray
+
+from ._evidence import Prior, evidence, fit_moments, prior_of
+
+__all__ = ["MOST_ODDS", "borrow_all"]
+
+MOST_ODDS = 1e100  # so that odds stay finite
+_VETO = 4.0  # most evidence, in nats, that one arm gives against a learner
+_CONTEST = 2.0  # evidence beyond ln G that makes an arm contested
+_ALARM = 4.0  # factor on the squared share of contested arms
+_CAP = 4.0  # pulls that are borrowed from one member, for each own pull
+_EM_STEPS = 5
+
+
+@inline
+def logistic(x: float) -> float:
+    """The probability that has the log odds x."""
+    return 1.0 / (1.0 + exp(-x))
+
+
+@lean_kernel
+def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: Prior) -> float:
+    """L of a sample (2, K) and another one's pulls and sums, (K,)."""
+    total = 0.0
+    for k in range(pulls.size):
+        total += max(evidence(sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_VETO)
+    return total
+
+
+@lean_kernel
+def log_odds_of_sharing(similarities: FloatArray, heard: BoolArray, n_heard: int) -> float:
+    """Step 1: the prior log odds that a learner which was ``heard`` of, (N,), plays the same bandit."""
+    log_odds = -log(float(n_heard))
+    for _ in range(_EM_STEPS):
+        expected = 0.0
+        for j in range(heard.size):
+            if heard[j]:
+                expected += logistic(similarities[j] + log_odds)
+        share = (expected + 0.5) / (n_heard + 2.0)
+        log_odds = log(share / (1.0 - share))
+    return log_odds
+
+
+@lean_kernel
+def grow_cluster(
+    pulls: FloatArray,
+    sums: FloatArray,
+    similarities: FloatArray,
+    log_odds: float,
+    prior: Prior,
+    pool: FloatArray,
+    members: IntArray,
+) -> int:
+    """Step 2: list the cluster in ``members`` (N,), add its records (N, K) to the ``pool``, and return its size.
+
+    The ``similarities`` (N,) are used up.
+    """
+    size = 0
+    while True:
+        j = 0
+        for other in range(similarities.size):
+            if similarities[other] > similarities[j]:
+                j = other
+        if similarities[j] < -_VETO:
+            return size
+        similarities[j] = -np.inf
+        if similarity(pool, pulls[j], sums[j], prior) + log_odds > 0.0:
+            members[size] = j
+            size += 1
+            for k in range(pool.shape[1]):
+                pool[0, k] += pulls[j, k]
+                pool[1, k] += sums[j, k]
+
+
+@lean_kernel
+def is_contested(
+    pulls: FloatArray, sums: FloatArray, cluster: IntArray, pool: FloatArray, k: int, prior: Prior
+) -> bool:
+    """Step 3: whether a member of the cluster contradicts the rest of the pool on arm k."""
+    threshold = -_CONTEST - log(float(cluster.size))
+    for j in cluster:
+        if evidence(pulls[j, k], sums[j, k], pool[0, k] - pulls[j, k], pool[1, k] - sums[j, k], prior) < threshold:
+            return True
+    return False
+
+
+@lean_kernel
+def heterogeneity(own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool) -> float:
+    """Variance of the members' means over that of a reward: DerSimonian and Laird's, less two standard errors.
+
+    It is measured on the learner's most played arm, among the members that have a quarter of its pulls of that arm.
+    """
+    k = 0
+    for arm in range(own.shape[1]):
+        if own[0, arm] > own[0, k]:
+            k = arm
+    count, total = own[0, k], own[1, k]
+    squared_counts = count * count
+    weighted_squares = total * total / count
+    freedom = 0.0  # degrees of freedom of Cochran's Q
+    for j in cluster:
+        if 4.0 * pulls[j, k] >= own[0, k]:
+            count += pulls[j, k]
+            total += sums[j, k]
+            squared_counts += pulls[j, k] * pulls[j, k]
+            weighted_squares += sums[j, k] * sums[j, k] / pulls[j, k]
+            freedom += 1.0
+    noise = 1.0
+    if not gaussian:
+        mean = (total + 1.0) / (count + 2.0)
+        noise = mean * (1.0 - mean)
+    cochran = (weighted_squares - total * total / count) / noise
+    excess = cochran - freedom - 2.0 * np.sqrt(2.0 * freedom)
+    if freedom == 0.0 or excess <= 0.0:
+        return 0.0
+    return float(excess / (count - squared_counts / count))
+
+
+@inline
+def borrowed_entry(
+    own_pulls: float, pulls: FloatArray, sums: FloatArray, cluster: IntArray, k: int, spread: float, gaussian: bool
+) -> tuple[float, float]:
+    """Step 5: the borrowed pulls and sum of arm k, for the heterogeneity ``spread``; Bernoulli ones are whole."""
+    count = total = 0.0
+    for j in cluster:
+        share = min(1.0, _CAP * (1.0 + own_pulls) / max(pulls[j, k], 1.0))
+        count += share * pulls[j, k]
+        total += share * sums[j, k]
+    if count == 0.0:
+        return 0.0, 0.0
+    discounted = np.rint(count / (1.0 + count * spread))
+    total *= discounted / count
+    return discounted, total if gaussian else np.rint(total)
+
+
+@kernel
+def borrow(
+    me: int,
+    own: FloatArray,
+    pulls: FloatArray,
+    sums: FloatArray,
+    version: IntArray,
+    gaussian: bool,
+    robust_weight: float,
+    moments: FloatArray,
+    in_cluster: BoolArray,
+    borrowed: FloatArray,
+    odds: FloatArray,
+) -> None:
+    """Find one learner's cluster, and borrow from it.
+
+    Args:
+        me: The learner's number.
+        own: Its sample, (2, K).
+        pulls: The pulls in its table of records, (N, K).
+        sums: The sums of rewards there, (N, K).
+        version: The versions of these records, (N,); 0 for a learner that it has not heard of.
+        gaussian: Whether rewards are Gaussian.
+        robust_weight: Least weight of the robust prior.
+        moments: Mean and variance of its empirical prior, (2,); they are updated.
+        in_cluster: Output, false before: whether each learner is in the cluster, (N,).
+        borrowed: Output, zeros before: the borrowed sample, (2, K).
+        odds: Output, zeros before: the posterior odds of the informative prior, (K,).
+    """
+    n_learners, n_arms = pulls.shape
+    heard = np.zeros(n_learners, dtype=np.bool_)
+    n_heard = 0
+    for j in range(n_learners):
+        heard[j] = j != me and version[j] > 0
+        n_heard += heard[j]
+    if n_heard == 0:
+        return
+    fit_moments(pulls, sums, gaussian, moments)
+    prior = prior_of(moments[0], moments[1], gaussian)
+
+    similarities = np.full(n_learners, -np.inf)
+    for j in range(n_learners):
+        if heard[j]:
+            similarities[j] = similarity(own, pulls[j], sums[j], prior)
+    log_odds = log_odds_of_sharing(similarities, heard, n_heard)
+    pool = own.copy()
+    members = np.empty(n_learners, dtype=np.int64)
+    cluster = members[: grow_cluster(pulls, sums, similarities, log_odds, prior, pool, members)]
+    if cluster.size == 0:
+        return
+    for j in cluster:
+        in_cluster[j] = True
+
+    spread = heterogeneity(own, pulls, sums, cluster, gaussian)
+    contested = 0.0  # share of the arms
+    for k in range(n_arms):
+        if is_contested(pulls, sums, cluster, pool, k, prior):
+            contested += 1.0 / n_arms
+        else:
+            borrowed[0, k], borrowed[1, k] = borrowed_entry(own[0, k], pulls, sums, cluster, k, spread, gaussian)
+
+    for k in range(n_arms):  # from here on, the pool is that of the others
+        pool[0, k] -= own[0, k]
+        pool[1, k] -= own[1, k]
+    wrong_cluster = logistic(-similarity(own, pool[0], pool[1], prior) - log_odds)
+    weight = min(robust_weight + wrong_cluster + _ALARM * contested * contested, 1.0)
+    for k in range(n_arms):
+        if borrowed[0, k] > 0.0:
+            bayes_factor = exp(evidence(own[0, k], own[1, k], borrowed[0, k], borrowed[1, k], prior))
+            odds[k] = min((1.0 - weight) / weight * bayes_factor, MOST_ODDS)
+
+
+@kernel
+def borrow_all(
+    own: FloatArray,
+    pulls: FloatArray,
+    sums: FloatArray,
+    version: IntArray,
+    gaussian: bool,
+    robust_weight: float,
+    moments: FloatArray,
+    in_cluster: BoolArray,
+    borrowed: FloatArray,
+    odds: FloatArray,
+) -> None:
+    """`borrow` for every learner of every replication: each array has the axes (B, N) before those named there."""
+    for b in range(own.shape[0]):
+        for i in range(own.shape[1]):
+            outputs = (moments[b, i], in_cluster[b, i], borrowed[b, i], odds[b, i])
+            borrow(i, own[b, i], pulls[b, i], sums[b, i], version[b, i], gaussian, robust_weight, *outputs)

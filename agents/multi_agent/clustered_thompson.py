@@ -1,0 +1,130 @@
+"""Clustered Thompson sampling: decentralised learners find out who shares their bandit, and borrow their rewards.
+
+A learner knows K, N and the family of the rewards. It knows neither M, the horizon nor the assignment. In round
+``first_phase``, and after each such round t in round ``ceil(growth t)``, it
+
+    1. publishes its counts and sums, and asks one partner for the records that are newer than its own (`_records`);
+    2. finds its cluster by Bayes factors between the records, and borrows statistics from it (`_clusters`).
+
+In every round it plays Thompson sampling from a robust mixture prior (`_mixture`): each arm has an informative prior,
+from the borrowed statistics, and a flat one, whose weight is at least ``robust_weight``. Its own rewards update these
+weights. A learner that hears nobody plays as its copy of `thompson_beta` or `thompson_gaussian` does.
+
+The gain is one of finite horizons. If a single arm of a single learner may differ from the cluster's, only that
+learner's own pulls can show it, and they are rare. So such a learner finds its best arm late, and may do worse than
+alone. A larger ``robust_weight`` insures against this, and gains less. Memory grows like N K for each learner, and so
+do bits. Relays are not authenticated: a learner that forges them can remove the gain.
+
+Provenance: this project's construction, without a proof. The nearest work, known from abstracts only, is clustering of
+bandits among peers [1], Thompson sampling with robust transfer [2], and robust mixture priors [3].
+
+References:
+    [1] Korda, Szorenyi and Li, "Distributed Clustering of Linear Bandits in Peer to Peer Networks", ICML 2016.
+    [2] Wang, Zhang and Chaudhuri, "Thompson Sampling for Robust Transfer in Multi-Task Bandits", ICML 2022.
+    [3] Schmidli, Gsteiger, Roychoudhury, O'Hagan, Spiegelhalter and Neuenschwander, "Robust Meta-Analytic-Predictive
+        Priors in Clinical Trials with Historical Control Information", Biometrics 70 (2014).
+"""
+
+from __future__ import annotations
+
+import math
+from typing import Any, cast
+
+import numpy as np
+
+from bandits.numerics.streams import Streams
+from bandits.protocol import Feedback, IntArray, Problem
+from bandits.registry import register_agent
+from bandits.simulation.wrappers.copies import Copies
+
+from .._checks import check_positive, check_within
+from ._clusters import borrow_all
+from ._mixture import MixtureThompson
+from ._population import required
+from ._records import Records
+
+__all__ = ["ClusteredThompson"]
+
+
+@register_agent("clustered_thompson", source="this project")
+class ClusteredThompson:
+    """Clustered Thompson sampling: learners gossip statistics, find who shares their bandit, and borrow robustly.
+
+    Args:
+        robust_weight: Least prior weight, for each arm, of the flat prior that ignores the borrowed statistics.
+        first_phase: Round of the first request.
+        growth: Ratio of the rounds of consecutive requests, above 1.
+        republish: A learner publishes an arm's statistics anew when its pulls have grown by this factor, at least 1.
+            A larger one saves bits.
+
+    Attributes:
+        records: The statistics of all learners, as far as each knows them.
+        in_cluster: Whether the second learner is in the cluster of the first, shape (B, N, N).
+    """
+
+    examples = ({"first_phase": 3, "growth": 1.3},)
+    plays_population = True
+
+    def __init__(
+        self,
+        problem: Problem,
+        streams: Streams,
+        *,
+        robust_weight: float = 0.01,
+        first_phase: int = 10,
+        growth: float = 1.12,
+        republish: float = 1.5,
+    ) -> None:
+        check_within("robust_weight", robust_weight, "(0, 1]", "it is a prior probability")
+        check_positive("first_phase", first_phase, "rounds count from 1")
+        check_within("growth", growth, "(1, 1000]", "phases must grow")
+        check_within("republish", republish, "[1, 1000]", "it is a ratio of pulls")
+        self._network = required(problem.network, "network")
+        n_learners = self._network.n_learners
+        self._copies = Copies(MixtureThompson, problem, streams, n_learners)
+        self._learners = cast(MixtureThompson, self._copies.agent)  # learner i of replication b is its lane b N + i
+        self.records = Records(self._network, problem.n_arms, gaussian=self._learners.gaussian, factor=republish)
+        self.in_cluster = np.zeros((streams.size, n_learners, n_learners), dtype=np.bool_)
+        self._robust_weight = robust_weight
+        self._phase_end = first_phase
+        self._growth = growth
+
+    @staticmethod
+    def state_size(problem: Problem) -> int:
+        """Bytes of one replication: most are in the N tables of N records."""
+        n_learners = problem.n_learners or 1
+        return 8 * n_learners * problem.n_arms * (3 * n_learners + 24)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        return self._copies.act(t)
+
+    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Learn, and merge the records that arrive; at the end of a phase, ask before that and cluster after it."""
+        self._copies.update(t, action, feedback)
+        phase_ends = t == self._phase_end
+        if phase_ends:
+            self._request(t)
+        self.records.receive(t)
+        if phase_ends:
+            self._borrow()
+            self._phase_end = math.ceil(self._growth * t)
+
+    def _request(self, t: int) -> None:
+        unit = self._learners.unit
+        own = self._learners.own.reshape(*self.in_cluster.shape[:2], 2, -1)
+        pulls, sums = own.transpose(2, 1, 3, 0)
+        pulls, sums = self._network.reported(pulls, sums * unit)
+        self.records.request(t, pulls, sums / unit)
+
+    def _borrow(self) -> None:
+        learners = self._learners
+        tables = self.records.tables
+        by_learner = self.in_cluster.shape[:2]
+        own = learners.own.reshape(*by_learner, 2, -1)
+        moments = learners.moments.reshape(*by_learner, 2)
+        borrowed = np.zeros_like(own)
+        odds = np.zeros((*by_learner, own.shape[-1]))
+        self.in_cluster.fill(False)
+        known = (own, tables.pulls, tables.sums, tables.version)
+        borrow_all(*known, learners.gaussian, self._robust_weight, moments, self.in_cluster, borrowed, odds)
+        learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own.shape[-1]))

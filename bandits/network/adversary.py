@@ -1,0 +1,95 @@
+"""Malicious (Byzantine) learners: the false rewards that they learn from, and the false messages that they send.
+
+A malicious learner runs the same algorithm as the others, but on false rewards. So whatever it sends is false, in any
+format. Where the network knows what a message means, it goes further: it recommends only bad arms, and claims a hundred
+times its pulls of the arms that it lies about. It knows the means of its own bandit.
+
+    attack          false rewards                         recommends at random
+    hide_best       the best arms pay the least           any arm but the best
+    invert          high rewards become low ones          the worst arm
+    praise_worst    the five worst arms pay the most      one of these five
+    forge           as hide_best, and it relays its own statistics in the name of every learner
+
+Provenance: the attacks are this project's. Malicious recommendations are the setting of [1], from memory.
+
+References:
+    [1] Vial, Shakkottai and Srikant, "Robust Multi-Agent Multi-Armed Bandits", MobiHoc 2021.
+"""
+
+from __future__ import annotations
+
+from typing import Literal
+
+import numpy as np
+
+from ..numerics.arrays import BoolArray, FloatArray, IntArray
+from ..numerics.streams import Stream
+
+Attack = Literal["hide_best", "invert", "praise_worst", "forge"]
+
+_PRAISED = 5  # arms
+_EXAGGERATION = 100.0  # pulls that are claimed for each true one
+
+
+class Adversary:
+    """The L malicious learners of a multi-agent bandit.
+
+    Args:
+        stream: Network stream of the batch.
+        learners: The malicious learners, shape (L,).
+        attack: The kind of lie.
+        means: The means of each one's bandit, shape (L, K).
+        extremes: The least and the largest reward that they pretend to get.
+
+    Attributes:
+        learners, attack: As given.
+    """
+
+    def __init__(
+        self, stream: Stream, learners: IntArray, attack: Attack, means: FloatArray, extremes: tuple[float, float]
+    ) -> None:
+        self.learners = learners
+        self.attack = attack
+        self._stream = stream
+        self._low, self._high = extremes
+        best = means == means.max(axis=1, keepdims=True)
+        rank = np.argsort(np.argsort(means, axis=1, kind="stable"), axis=1)  # 0 for the worst arm
+        self._targets: BoolArray  # arms that always seem to pay `_false_reward`, (L, K)
+        self._recommended: BoolArray
+        if attack == "invert":
+            self._targets = np.zeros_like(best)
+            self._recommended = rank == 0
+        elif attack == "praise_worst":
+            self._targets = self._recommended = (rank < _PRAISED) & ~best
+        else:
+            self._targets = best
+            self._recommended = ~best
+        self._false_reward = self._high if attack == "praise_worst" else self._low
+
+    def falsify_rewards(self, action: IntArray, reward: FloatArray) -> None:
+        """Overwrite the rewards of the malicious learners; the arrays are those of all learners, (N, B)."""
+        true = reward[self.learners]
+        if self.attack == "invert":
+            reward[self.learners] = self._low + self._high - true
+        else:
+            targeted = np.take_along_axis(self._targets, action[self.learners], axis=1)
+            reward[self.learners] = np.where(targeted, self._false_reward, true)
+
+    def false_offers(self, t: int, offers: IntArray) -> IntArray:
+        """Return the arms (N, B) that learners recommend, with a bad one for each malicious learner that replies."""
+        # Normals, because partners and losses are drawn from the uniforms of this stream.
+        draws = self._stream.normals(t, self._recommended.size).reshape(*self._recommended.shape, -1)
+        bad_arm = np.where(self._recommended[:, :, None], draws, -np.inf).argmax(axis=1)
+        offers = offers.copy()
+        offers[self.learners] = np.where(offers[self.learners] < 0, -1, bad_arm)
+        return offers
+
+    def false_statistics(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
+        """Return the pulls and sums of rewards, both (N, K, B), with those of the malicious learners exaggerated."""
+        targets = self._targets[:, :, None]
+        claimed = _EXAGGERATION * (pulls[self.learners] + 1.0)
+        pulls = pulls.copy()
+        sums = sums.copy()
+        pulls[self.learners] = np.where(targets, claimed, pulls[self.learners])
+        sums[self.learners] = np.where(targets, claimed * self._false_reward, sums[self.learners])
+        return pulls, sums

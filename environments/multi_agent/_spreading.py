@@ -1,0 +1,106 @@
+"""Check before a run whether gossip of arms can bring each learner a best arm of its bandit.
+
+An arm spreads from the learners that have it in their sticky sets, and only through honest learners for which it is a
+best arm: others do not go on recommending it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from bandits.interfaces import SupportsStickyArms, supports
+from bandits.network import Network
+from bandits.protocol import Abilities, BoolArray, FloatArray, IntArray
+
+from ._gossip_matrix import reached
+
+__all__ = ["Unreached", "spreading_warnings", "unreached"]
+
+_LIKELY = 0.05  # probability of a miss from which random sticky sets cannot be relied on
+
+
+class Unreached(NamedTuple):
+    """The learners of one bandit that none of its best arms reaches, and the cause in words."""
+
+    bandit: int
+    learners: IntArray
+    cause: str
+
+
+def unreached(agent: Any, network: Network, bandit: IntArray, wanted: BoolArray) -> list[Unreached]:
+    """Find the learners that no best arm reaches; there are none if the agent has no sticky sets.
+
+    Args:
+        agent: The agent.
+        network: Its network.
+        bandit: The bandit of each learner, (N,).
+        wanted: Whether a learner goes on recommending an arm once it knows it, (N, K).
+    """
+    if not supports(agent, SupportsStickyArms):
+        return []
+    edges = _edges_of(agent, network, bandit)
+    share = getattr(agent, "sticky_share", None)
+    served = ~wanted.any(axis=1)  # malicious learners need nothing
+    has_source = np.zeros_like(served)
+    for arm in np.flatnonzero(wanted.any(axis=0)):
+        keen = wanted[:, arm]
+        paths = edges & keen & keen[:, None]
+        if isinstance(share, np.ndarray):
+            served |= _likely_served(paths, keen, share)
+            has_source |= keen
+        else:
+            sources = keen & agent.keeps(np.full_like(bandit, arm)).all(axis=1)
+            served |= keen & reached(paths, sources)
+            has_source |= keen & sources.any()
+    found = []
+    for m in np.unique(bandit[~served]):
+        missed = np.flatnonzero(~served & (bandit == m))
+        if not has_source[missed[0]]:
+            cause = f"no honest learner keeps arm {wanted[missed[0]].argmax()}"
+        elif network.silent:
+            cause = "no message arrives"
+        else:
+            cause = "no path of gossip"
+        found.append(Unreached(int(m), missed, cause))
+    return found
+
+
+def spreading_warnings(agent: Any, network: Network, missed: Sequence[Unreached], names: Sequence[str]) -> list[str]:
+    """Warn of the learners that are ``missed``, by their ``names``, or else of a budget that may end too soon."""
+    if missed:
+        parts = [f"bandit {m}: learners {', '.join(names[i] for i in group)} ({cause})" for m, group, cause in missed]
+        return ["its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(parts)]
+    if "budget" in network.faults and supports(agent, SupportsStickyArms):
+        return ["a learner that has not heard of its best arm when its budget of messages ends has linear regret"]
+    return []
+
+
+def _edges_of(agent: Any, network: Network, bandit: IntArray) -> BoolArray:
+    """Whether the row's learner ever gets an arm from the column's, (N, N)."""
+    edges = network.hears.copy()
+    contacts = getattr(agent, "contacts", None)
+    if isinstance(contacts, np.ndarray) and contacts.shape == edges.shape:
+        edges |= contacts != 0
+    if Abilities.of(agent).knows_bandits:
+        edges &= bandit[:, None] == bandit
+    if network.silent:
+        edges.fill(False)
+    return edges
+
+
+def _likely_served(paths: BoolArray, keen: BoolArray, share: FloatArray) -> BoolArray:
+    """Mark the ``keen`` learners (N,) that an arm is likely to reach, if each keeps it with probability ``share``.
+
+    Those that are connected with all others count as served: the agent itself states the risk that no learner keeps it.
+    """
+    from scipy.sparse.csgraph import connected_components
+
+    component = connected_components(paths, connection="strong")[1]
+    served = np.zeros_like(keen)
+    for label in np.unique(component[keen]):
+        inside = component == label
+        served[inside] = (inside == keen).all() or np.prod(1.0 - share[inside]) <= _LIKELY
+    return reached(paths, served)

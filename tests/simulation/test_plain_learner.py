@@ -1,0 +1,113 @@
+"""Multi-agent algorithms that are written for one learner: what it sees, and how its messages travel."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from bandits import Streams, agent, environment, register_learner, simulate
+from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.simulation.cell import Cell
+from bandits.simulation.job import SimulationJob
+
+CHAIN = [[0, 0, 0], [1, 0, 0], [0.5, 0.5, 0]]  # 1 hears 0, and 2 hears both
+TEAM = environment("collaborative", n_learners=3, means=[[0.2, 0.7]], network=CHAIN)
+
+
+class Diarist:
+    """Plays at random, and sends its number and the round as two bytes."""
+
+    def __init__(self, view, *, every: int = 1):
+        self.view, self.every, self.heard = view, every, []
+        self.message = np.zeros(2, dtype=np.uint8)
+
+    def act(self, t):
+        return self.view.rng.integers(2)
+
+    def update(self, t, arm, reward):
+        self.message[:] = self.view.number, t
+
+    def send(self, t):
+        return self.message if t % self.every == 0 else None
+
+    def receive(self, t, sender, message):
+        self.heard.append((t, sender, message.tolist()))
+        message[:] = 99
+
+
+def played(spec, rounds, learner=Diarist, **parameters):
+    """The network, and the learners of the first replication."""
+    register_learner("plain")(learner)
+    cell = Cell(spec, agent("plain", **parameters), 1, (rounds,), 2)
+    env = cell.build_environment(Streams(1, 2))
+    player = cell.build_agent(env, Streams(1, 2))
+    for t in range(1, rounds + 1):
+        action = player.act(t)
+        player.update(t, action, env.step(t, action))
+    return env.network, [player._learners[i, 0] for i in range(3)]
+
+
+def test_copies_of_messages_follow_the_graph_and_the_delay_and_cost_their_bits():
+    network, learners = played(TEAM.with_parameters(delay=3), 7, every=2)
+    assert [learner.view.neighbours for learner in learners] == [(1, 2), (2,), ()]
+    assert learners[0].heard == []
+    assert learners[1].heard == [(5, 0, [0, 2]), (7, 0, [0, 4])]
+    assert learners[2].heard == [(5, 0, [0, 2]), (5, 1, [1, 2]), (7, 0, [0, 4]), (7, 1, [1, 4])]
+    assert network.messages[:, 0].tolist() == [0, 3, 6]
+    assert (network.bits == 16 * network.messages).all()
+
+
+@pytest.mark.parametrize(
+    ("fault", "heard"),
+    [({"loss": 1.0}, [0, 0, 0]), ({"budget": 3}, [0, 3, 3]), ({"away": [[1, 2, 9]]}, [0, 1, 6])],
+    ids=str,
+)
+def test_faults_stop_messages(fault, heard):
+    _, learners = played(TEAM.with_parameters(**fault), 5)
+    assert [len(learner.heard) for learner in learners] == heard
+
+
+def test_a_dict_addresses_single_neighbours():
+    class Whisperer(Diarist):
+        def send(self, t):
+            return {2: self.message} if self.view.number == 0 else {}
+
+    network, learners = played(TEAM, 1, Whisperer)
+    assert [learner.heard for learner in learners] == [[], [], [(1, 0, [0, 1])]]
+    assert network.messages[:, 0].tolist() == [0, 0, 1]
+
+
+@pytest.mark.parametrize(
+    ("returned", "words"),
+    [
+        ({0: 1.0}, r"learner 0 returned a message for 0, expected one of its neighbours, \[1, 2\]"),
+        ("hello", "message 'hello', expected a number or an array"),
+        ((1, [2, 3]), "expected a number or an array"),
+    ],
+    ids=["no neighbour", "text", "ragged"],
+)
+def test_a_message_that_cannot_be_sent_is_refused(returned, words):
+    class Wrong(Diarist):
+        def send(self, t):
+            return returned
+
+    with pytest.raises((ValueError, TypeError), match=words):
+        played(TEAM, 1, Wrong)
+
+
+def test_learners_have_random_numbers_of_their_own_in_any_batch():
+    register_learner("plain")(Diarist)
+    cell = Cell(TEAM.with_parameters(loss=0.5), agent("plain"), 1, (60,), 5, ("learners",))
+    log = SimulationJob(cell, 5).run(0, 5)
+    assert SimulationJob(cell, 2).run(3, 2).equals(log.slice(9))
+    regret = log["regret"].to_numpy().reshape(5, 3)
+    assert np.ptp(regret, axis=0).all()
+    assert np.ptp(regret, axis=1).all()
+
+
+def test_a_class_without_a_method_and_an_environment_without_a_network_are_refused():
+    with pytest.raises(BadParameter, match="has no method send: it needs act"):
+        register_learner("plain")(type("Mute", (Diarist,), {"send": None}))
+    register_learner("plain")(Diarist)
+    with pytest.raises(UnsupportedProblem, match="has no network: run it on collaborative"):
+        simulate(environment("channels", means=[0.1, 0.5, 0.9]), agent("plain"), horizon=3, replications=2)
