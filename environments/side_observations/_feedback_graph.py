@@ -219,5 +219,7 @@ def _sees(graph: Graph | None, directed: bool, n_arms: int) -> BoolArray:
                 raise ValueError(
                     f"graph contains {list(group)}, but a directed graph needs pairs [i, j], where playing i observes j"
                 )
-            sees[np.ix_(group[:1] if directed else group, group)] = True
+            players = group[:1] if directed else group
+            for played in players:
+                sees[played, list(group)] = True
     return sees

@@ -111,7 +111,7 @@ def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
     rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
     if not isinstance(rows, list | tuple) or not all(isinstance(row, Collection) for row in rows):
         return False
-    if not all(isinstance(arm, Real) and float(arm).is_integer() for row in rows for arm in row):
+    if not all(_is_whole(arm) for row in rows for arm in row):
         return False
     if [len(row) for row in rows] == [n_arms] * n_arms:
         pairs = [list(row) for row in rows]
@@ -120,6 +120,10 @@ def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
     if not large and len({arm for row in rows for arm in row}) == n_arms:
         return all(0 <= arm < n_arms for row in rows for arm in row)  # else all nodes are there, under other numbers
     return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
+
+
+def _is_whole(value: Any) -> bool:
+    return isinstance(value, int) or (isinstance(value, Real) and float(value).is_integer())
 
 
 def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str]) -> dict[str, Any]:

@@ -21,6 +21,8 @@ _PAJEK = re.compile(r"^\*vertices\s+(\d+)", re.IGNORECASE | re.MULTILINE)
 _OTHERS = {  # formats that are recognised only to say how they are converted
     r"\s*(strict\s+)?(di)?graph\b[^\n\[]*\{": "DOT: pass networkx.nx_pydot.read_dot(file)",
     r'\s*\{\s*"': "JSON: pass networkx.node_link_graph(json.load(file))",
+    r"(c\b.*\n)*p \w+ \d+ \d+": "DIMACS: keep only the numbers of its edges, one edge in each line",
+    r"\s*(DL|dl)\s+(N|n)\s*=": "UCINET DL: export it as Pajek or CSV",
     r"MATLAB \d": "a MATLAB file: pass the matrix from scipy.io.loadmat(file)",
     r"\s*<(!DOCTYPE html|html)": "a web page: download the graph's file itself",
 }

@@ -19,6 +19,10 @@ MAX_EDGES = 1_000_000  # of a file
 _WHOLE = re.compile(r"-?\d{1,18}")
 
 
+class TooManyNodes(ValueError):
+    """A graph has more nodes than the environment can play."""
+
+
 @dataclass(frozen=True)
 class Nodes:
     """The nodes that an environment expects, and its words for messages.
@@ -38,8 +42,8 @@ class Nodes:
     def check_size(self, n_nodes: int) -> None:
         """Refuse a graph with more nodes than the limit."""
         if n_nodes > self.limit:
-            raise ValueError(
-                f"the {self.graph} has {n_nodes:,} nodes, but the limit is {self.limit:,} {self.word}s: use a "
+            raise TooManyNodes(
+                f"the {self.graph} has at least {n_nodes:,} nodes, but the limit is {self.limit:,} {self.word}s: use a "
                 "subgraph, such as networkx.k_core or networkx.ego_graph gives"
             )
 
@@ -132,6 +136,8 @@ def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) ->
 
 def label_of(node: Any) -> str:
     """Return the text that identifies a node: 7, 7.0 and "7" are the same one."""
+    if isinstance(node, str):
+        return node.strip()
     if isinstance(node, float | np.floating) and float(node).is_integer():
         return str(int(node))
     return "" if node is None else str(node).strip()

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 import os
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any
@@ -16,17 +15,17 @@ import numpy as np
 
 from ...errors import in_one_line
 from ..tables.files import is_file
-from ..tables.matrices import Cells, Line, cells_of, file_cells, is_text, is_word, square_matrix, with_labels
-from ..tables.text_encodings import in_utf8
+from ..tables.matrices import Cells, cells_of, is_text, square_matrix
 from .archives import check_edges, graph_content
-from .edge_lists import counted_nodes, end_columns, is_konect, of_edge_table, of_konect, of_networkx_lines
+from .edge_lists import counted_nodes, end_columns, is_konect, of_edge_table, of_konect
 from .formats import is_graph_object, of_networkx, parse_graph
-from .graph import Graph, Nodes, label_of, of_matrix
+from .graph import Graph, Nodes, TooManyNodes, label_of, of_matrix
+from .table_files import joins_names, table_in, with_header
 
 Rows = Sequence[Sequence[float | None]]
 
-_COMMENT = re.compile(rb"^[ \t]*(?:#|%)[^\r\n]*", re.MULTILINE)
-_NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")  # 0 1 {'weight': 2}
+_SAMPLE = 20_000  # lines, spread over a file
+_TOP = 100  # lines that may be comments or a header
 
 
 def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
@@ -49,7 +48,7 @@ def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
     """
     graph = source if isinstance(source, Graph | Cells) else load(source, nodes)
     if isinstance(graph, Cells):
-        graph = _of_table(graph, nodes, weighted)
+        graph = _of_table(graph, nodes, weighted=weighted)
     if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
         return replace(graph, weights=np.ones(len(graph.ends)))
     for e in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
@@ -75,72 +74,47 @@ def load(source: Any, nodes: Nodes) -> Graph | Cells:
     path = os.fspath(source)
     try:
         content = graph_content(path)
-        found = parse_graph(content, nodes) or _table_in(content, path)
+        graph = parse_graph(content, nodes)
+        if graph is not None:
+            return graph
+        _check_sample(content, path, nodes)
+        table = table_in(content, path)
+    except TooManyNodes:
+        raise
     except OSError as error:
         raise ValueError(f"cannot read {path}: {error.strerror or error}") from error
     except Exception as error:  # parsers raise errors of many kinds
         raise ValueError(f"cannot read {path}: {in_one_line(error).removeprefix('ValueError: ')}") from error
-    if isinstance(found, Graph) or not found.in_file or is_konect(found.comments):
-        return found
-    return _with_header(found, nodes)
+    return with_header(table, nodes)
 
 
 def is_edge_list(table: Cells, nodes: Nodes) -> bool:
     """Return whether a table can only be an edge list: by its comments, its header, its nodes or its shape."""
     headers = [table.header or (), *(comment.lstrip("#%").split()[:2] for comment in table.comments)]  # SNAP's is one
-    if is_konect(table.comments) or any(map(end_columns, headers)) or _joins_names(table.lines):
+    if is_konect(table.comments) or any(map(end_columns, headers)) or joins_names(table.lines):
         return True
     if table.is_square or table.is_crosstab:
         return False
     return _lists_pairs(table) or counted_nodes(table, nodes) is not None
 
 
-def _table_in(content: bytes, path: str) -> Cells:
-    """The rows of a file, and apart from them its comments."""
-    if not is_text(content):
-        return file_cells(content, path)
-    check_edges(content.count(b"\n"))
-    content = in_utf8(content)[0]
-    comments = [line.decode().strip() for line in _COMMENT.findall(content)]
-    content = _COMMENT.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
-    if _NETWORKX_EDGE.match(content):
-        return of_networkx_lines(content.decode().splitlines(), comments, path)
-    if is_konect(comments):  # its files mix tabs and spaces
-        content = content.replace(b"\t", b" ")
-    return file_cells(content, path)._replace(comments=comments)
+def _check_sample(content: bytes, path: str, nodes: Nodes) -> None:
+    """Refuse a long edge list of which a sample has too many nodes: reading all of it takes many seconds."""
+    n_lines = content.count(b"\n")
+    if not is_text(content) or n_lines <= 2 * _SAMPLE:
+        return
+    check_edges(n_lines)
+    lines = content.split(b"\n")
+    sample = b"\n".join(lines[:_TOP] + lines[_TOP :: n_lines // _SAMPLE])
+    try:
+        _of_table(with_header(table_in(sample, path), nodes), nodes, weighted=False)
+    except TooManyNodes:
+        raise
+    except ValueError:
+        return  # the whole file shows this fault again, with the right row number
 
 
-def _with_header(table: Cells, nodes: Nodes) -> Cells:
-    """Take the header and the index, if any, from the rows of a file."""
-    filled = [(r, row) for r, row in table.lines if any(map(label_of, row))]
-    if not filled:
-        return with_labels(table, nodes.n)
-    (_, top), *below = filled
-    header = [label_of(cell) for cell in top]
-    if end_columns(header) is not None:
-        return table._replace(lines=below, header=header)
-    if not _joins_names(below or filled):
-        return with_labels(table, nodes.n)
-    ends = {label_of(cell) for _, row in below for cell in row[:2]}
-    if not below or ends & set(header[:2]) or not all(map(is_word, filter(None, header))):
-        return table._replace(lines=filled)
-    if any(
-        label_of(cell) and not is_word(label_of(cell)) for _, row in below for cell in row[2:3]
-    ):  # a word above numbers
-        return table._replace(lines=below, header=header)
-    raise ValueError(
-        f"{table.name}: the first row ({', '.join(header)}) may be a header or an edge. Name the columns source and "
-        "target."
-    )
-
-
-def _joins_names(lines: Sequence[Line]) -> bool:
-    """Whether both of the first two columns have names of nodes. A matrix has words in its first column at most."""
-    pairs = [row[:2] for _, row in lines[:1000] if len(row) > 1]
-    return all(any(is_word(label_of(pair[c])) for pair in pairs) for c in (0, 1))
-
-
-def _of_table(table: Cells, nodes: Nodes, weighted: bool) -> Graph:
+def _of_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     """Read a table as an adjacency matrix, in which 0 or an empty cell is no edge, or as an edge list."""
     if is_konect(table.comments):
         return of_konect(table, nodes, weighted=weighted)
@@ -161,8 +135,9 @@ def _of_table(table: Cells, nodes: Nodes, weighted: bool) -> Graph:
 
 
 def _lists_pairs(table: Cells) -> bool:
-    """Whether each row has two whole numbers, and at most one more cell."""
-    if any(len(row) not in (2, 3) for _, row in table.lines):
+    """Whether each row has two whole numbers and maybe a weight; in a long file, also a time."""
+    widths = (2, 3, 4) if table.in_file and len(table.lines) > 4 else (2, 3)
+    if any(len(row) not in widths for _, row in table.lines):
         return False
     return all(label_of(cell).isdecimal() for _, row in table.lines for cell in row[:2])
 

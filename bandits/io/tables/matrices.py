@@ -135,13 +135,16 @@ def is_text(content: bytes) -> bool:
     return not content.startswith((_NUMPY, b"PAR1", b"ARROW1", b"FEA1")) and not is_workbook(content)
 
 
-def file_cells(content: bytes, file: str) -> Cells:
-    """Return the cells of an unpacked file, without the rows that begin with #."""
+def file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cells:
+    """Return the cells of an unpacked file, by default without the rows that begin with #."""
     if content.startswith(_NUMPY):
         return cells_of(np.load(io.BytesIO(content), allow_pickle=False), file)
     if (frame := _columnar(content)) is not None:
         return cells_of(frame, file)
-    return Cells(file, [(r, row) for r, row in rows_in(content) if not str(row[0]).startswith("#")], in_file=True)
+    lines = rows_in(content)
+    if skip_comments:
+        lines = [(r, row) for r, row in lines if not str(row[0]).startswith("#")]
+    return Cells(file, lines, in_file=True)
 
 
 def with_labels(table: Cells, size: int | None) -> Cells:

@@ -58,6 +58,13 @@ FILES = {
     ),
     "SNAP, both directions": ("# Directed graph\n4\t9\n9\t4\n9\t2\n2\t9\n", "2 4 9: 2-9 4-9"),
     "SNAP, undirected": ("# Undirected graph: x.txt\n1\t2\n1\t3\n3\t4\n", "1 2 3 4: 1-2 1-3 3-4"),
+    "SNAP with times": (
+        "7,1,10,14e8\n4,1,1,13e8\n3,1,1,12e8\n3,4,1,11e8\n9,7,1,1e9\n",
+        "1 3 4 7 9: 1-3 1-4 1-7=10 3-4 7-9",
+    ),
+    "tabs and spaces": ("1\t2 \n2 3\n3\t4\n4  5\n", "1 2 3 4 5: 1-2 2-3 3-4 4-5"),
+    "hashtags": ("# tags\nsource,target\n#ai,#ml\nx,#ai\n", "#ai #ml x: #ai-#ml #ai-x"),
+    "a title": ("Our club\n\nFrom,To\na,b\nb,c\n", "a b c: a-b b-c"),
     "KONECT": ("% sym unweighted\n% 2 4 4\n1 2 \n2\t4 \n", "1 2 3 4: 1-2 2-4"),
     "KONECT with times": ("% asym positive\n1 2 3 1e9\n3 2  1 2e9\n", "1 2 3: 1>2=3 3>2"),
     "KONECT, bipartite": ("% bip unweighted\n1 1\n2 1\n", "left 1 left 2 right 1: left 1-right 1 left 2-right 1"),
@@ -130,6 +137,7 @@ def test_weights_that_do_not_count_may_be_anything():
         ("graph [ node [ id 1 ] edge [ source 1 target 2 ] ]", "cannot read file: .*undefined target"),
         ("<graphml><graph>", "cannot read file: "),
         ("*Vertices 2\n*Edges\n1 3\n", r"the vertex 3, expected 1\.\.2"),
+        ("c a comment\np edge 3 2\ne 1 2\ne 2 3\n", "it is DIMACS"),
         ("digraph G { a -> b }", "it is DOT"),
         ("%%MatrixMarket matrix coordinate pattern general\n2 3 1\n1 3\n", "expected a square adjacency matrix"),
         ("%%MatrixMarket matrix coordinate pattern general\n9000000 9000000 1\n1 3\n", "the limit is 100 arms"),
@@ -141,6 +149,12 @@ def test_a_bad_file_gets_one_line(content, message):
     with pytest.raises(ValueError, match=message) as refused:
         read(content)
     assert "\n" not in str(refused.value)
+
+
+def test_a_long_edge_list_is_refused_by_a_sample_of_its_rows(monkeypatch):
+    monkeypatch.setattr("bandits.io.graphs.read._SAMPLE", 50)
+    with pytest.raises(ValueError, match=r"at least \d\d\d nodes"):
+        read("".join(f"{i} {i + 1}\n" for i in range(5000)))
 
 
 def test_a_huge_file_is_refused_before_it_is_parsed(monkeypatch):

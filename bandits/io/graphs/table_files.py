@@ -1,0 +1,74 @@
+"""Split a graph's file that is a table into its comments, its header and its rows."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from ..tables.matrices import Cells, Line, file_cells, is_text, is_word, with_labels
+from ..tables.text_encodings import in_utf8
+from .archives import check_edges
+from .edge_lists import end_columns, is_konect, of_networkx_lines
+from .graph import Nodes, label_of
+
+_COMMENT = re.compile(rb"^[ \t]*[#%][^\r\n]*", re.MULTILINE)
+_COMMENT_AMONG_HASHTAGS = re.compile(rb"^[ \t]*(?:%|#(?!\w))[^\r\n]*", re.MULTILINE)
+_HASHTAG = re.compile(rb"[,;\t]#\w")  # as the target of an edge
+_NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")  # 0 1 {'weight': 2}
+_NUMBERS_AND_BLANKS = re.compile(rb"[-+.\deE\s]*")
+_TITLE_ROWS = 10  # that may stand above a header
+
+
+def table_in(content: bytes, path: str) -> Cells:
+    """Return the rows of an unpacked file, and apart from them its comments."""
+    if not is_text(content):
+        return file_cells(content, path)
+    check_edges(content.count(b"\n"))
+    content = in_utf8(content)[0]
+    comment = _COMMENT_AMONG_HASHTAGS if _HASHTAG.search(content) else _COMMENT
+    comments = [line.decode().strip() for line in comment.findall(content)]
+    content = comment.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
+    if _NETWORKX_EDGE.match(content):
+        return of_networkx_lines(content.decode().splitlines(), comments, path)
+    if _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content):  # spaces, and maybe tabs
+        content = content.replace(b"\t", b" ")
+    return file_cells(content, path, skip_comments=False)._replace(comments=comments)
+
+
+def with_header(table: Cells, nodes: Nodes) -> Cells:
+    """Take the header and the index, if any, from the rows of a file.
+
+    Raises:
+        ValueError: A first row of names may be the header or an edge.
+    """
+    if not table.in_file or is_konect(table.comments):
+        return table
+    filled = [(r, row) for r, row in table.lines if any(map(label_of, row))]
+    for k, (_, row) in enumerate(filled[:_TITLE_ROWS]):
+        if end_columns(row) is not None:
+            return table._replace(lines=filled[k + 1 :], header=[label_of(cell) for cell in row])
+    if not joins_names(filled[1:] or filled):
+        return with_labels(table, nodes.n)
+    (_, top), *below = filled
+    header = [label_of(cell) for cell in top]
+    ends = {label_of(cell) for _, row in below for cell in row[:2]}
+    if not below or ends & set(header[:2]) or any(map(_is_number, header)):
+        return table._replace(lines=filled)
+    if any(_is_number(cell) for _, row in below for cell in row[2:3]):  # weights below a word
+        return table._replace(lines=below, header=header)
+    raise ValueError(
+        f"{table.name}: the first row ({', '.join(header)}) may be a header or an edge. Name the columns source and "
+        "target."
+    )
+
+
+def joins_names(lines: Sequence[Line]) -> bool:
+    """Return whether both of the first two columns have words. A matrix has them in its first column at most."""
+    pairs = [row[:2] for _, row in lines[:1000] if len(row) > 1]
+    return all(any(is_word(label_of(pair[c])) for pair in pairs) for c in (0, 1))
+
+
+def _is_number(cell: Any) -> bool:
+    text = label_of(cell)
+    return bool(text) and not is_word(text)
