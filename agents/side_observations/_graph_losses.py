@@ -88,7 +88,7 @@ def independence_number(sees: BoolArray) -> int:
 
     @cache
     def largest(arms: frozenset[int]) -> int:
-        """Every maximal set has an arm or one of its neighbours: try those of the arm with the fewest."""
+        """Branch on the arm of least degree: every maximal independent set has it or one of its neighbours."""
         choices = min((near[arm] & arms for arm in arms), key=len, default=())
         return max((1 + largest(arms - near[arm]) for arm in choices), default=0)
 

@@ -34,7 +34,7 @@ class SideInformation:
 
     Attributes:
         sigma: Standard deviations (K, K), row the arm that is played, column the arm that is seen.
-        sees: Where they are finite, bool (K, K).
+        sees: The edges of the feedback graph, where sigma is finite, bool (K, K).
         precision: ``sigma^-2``, 0 where nothing is seen, at most 1e150 (for no noise at all).
         visible: Arms that some arm sees, bool (K,). The others cannot be estimated.
         blind: Visible arms that do not see themselves, bool (K,).
@@ -105,7 +105,7 @@ def _precision(sigma: FloatArray) -> FloatArray:
 def absorb_arm(
     weight: FloatArray, seen: FloatArray, information: FloatArray, mean: FloatArray, width: FloatArray
 ) -> None:
-    """Absorb what was seen of one arm, in each lane with its weight, 0 where nothing was: all are (B,)."""
+    """Add one arm's observations to its weighted mean; the weight is 0 in lanes that saw nothing. All are (B,)."""
     for b in range(weight.size):
         total = information[b] + weight[b]
         information[b] = total
@@ -180,7 +180,7 @@ class PooledPolicy(ScorePolicy):
         self._own_weights = np.diag(weights).copy()
 
     def weigh(self) -> FloatArray:
-        """What an observation counts, (K, K): its precision."""
+        """Return the weight of each observation in the pooled means, (K, K): its precision."""
         return self.side.precision
 
     def choose(self, t: int) -> IntArray:

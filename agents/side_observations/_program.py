@@ -45,7 +45,7 @@ class ProgramPolicy(PooledPolicy):
         self.solver.solve(self._estimates(), lanes, self.allocation)
 
     def _estimates(self) -> FloatArray:
-        """Means in which an arm that no arm observes counts as the worst of the others: programs need a number."""
+        """Return the means for the LP, which needs a number for every arm: an unobservable one counts as the worst."""
         if not self._some_unseen:
             return self.mean
         visible = self.side.visible

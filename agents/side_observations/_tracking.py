@@ -48,7 +48,7 @@ def force(
     exploring: IntArray,
     action: IntArray,
 ) -> IntArray:
-    """Of the lanes that are not certain, send those that know an arm too little to its best observer; list the rest.
+    """Forced exploration: uncertain lanes play the best observer of an under-observed arm. List the other ones.
 
     per_look (K,) is 1 over the precision of an arm's best observer: infinite for an arm that nobody sees, whose looks
     are then no number and never the least.
@@ -92,7 +92,7 @@ def track(
     best_observer: IntArray,
     action: IntArray,
 ) -> None:
-    """Replace the leader by the arm with the fewest pulls of those that want more; the leader is one unless mute."""
+    """Play the least pulled arm among those behind their allocation, and the leader unless it is mute."""
     n_arms = mean.shape[0]
     for s in range(lanes.size):
         b = lanes[s]
@@ -100,8 +100,9 @@ def track(
         arm = -1 if mute[lead] else lead
         for i in range(n_arms):
             wanted = allocation[i, b]
-            if i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget:
-                arm = i if arm < 0 or pulls[i, b] < pulls[arm, b] else arm
+            behind = i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget
+            if behind and (arm < 0 or pulls[i, b] < pulls[arm, b]):
+                arm = i
         if arm < 0:
             rival = -1
             least = np.inf
@@ -110,7 +111,8 @@ def track(
                 clearness = gap * gap / (width[j, b] * width[j, b] + width[lead, b] * width[lead, b])
                 if j != lead and (rival < 0 or clearness < least):
                     rival, least = j, clearness
-            arm = best_observer[rival if width[rival, b] > width[lead, b] else lead]
+            less_known = rival if width[rival, b] > width[lead, b] else lead
+            arm = best_observer[less_known]
         action[b] = arm
 
 
@@ -145,7 +147,7 @@ class TrackingPolicy(ProgramPolicy):
         self._certain = np.empty(size, dtype=np.bool_)
 
     def budget(self, t: int) -> float:
-        """Plays that one unit of the allocation stands for in round t."""
+        """Return the number of plays that one unit of the allocation stands for in round t."""
         raise TypeError(f"{type(self).__name__} does not define budget(t)")
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:

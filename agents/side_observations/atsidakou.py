@@ -1,4 +1,4 @@
-"""The LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations, as recalled.
+"""The LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations.
 
 Let ``information[j] = sum_i pulls[i] / sigma[i, j]^2``, and let s be the largest of the arms' least noise levels. With
 alpha > 4 and gamma in (0, 1), once every arm has been observed:

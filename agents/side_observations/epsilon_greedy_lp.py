@@ -35,7 +35,7 @@ __all__ = ["EpsilonGreedyLP"]
 
 @kernel
 def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action: IntArray) -> None:
-    """Where the uniform lies below epsilon, play an arm of the cover: cumulative (K,) ends at 1.
+    """Play a random arm of the cover in lanes whose uniform is below epsilon; cumulative (K,) ends at 1.
 
     There, ``uniform / epsilon`` is uniform again, and chooses the arm.
     """

@@ -65,7 +65,12 @@ class Exp3G(GraphLossEstimator):
             else:
                 gamma = min(math.sqrt(1.0 / (independence_number(sees) * horizon)), 0.5)
         self.gamma = gamma
-        self.eta = eta or (gamma * gamma / len(explored) if weak.any() else 2.0 * gamma)
+        if eta:
+            self.eta = eta
+        elif weak.any():
+            self.eta = gamma * gamma / len(explored)
+        else:
+            self.eta = 2.0 * gamma
         self._exploration = np.zeros((n_arms, 1))
         self._exploration[explored] = gamma / len(explored)
 

@@ -65,7 +65,9 @@ def resolve_doubts(
     for s in range(lanes.size):
         b = lanes[s]
         lead, sampled = leader[b], action[b]
-        doubt = lead if blind[lead] and width[lead, b] > width[sampled, b] else sampled
+        doubt = sampled
+        if blind[lead] and width[lead, b] > width[sampled, b]:  # a leader that does not see itself may be less known
+            doubt = lead
         if sees[lead, doubt]:
             shown = precision[lead, doubt]
             gap = mean[lead, b] - mean[doubt, b]

@@ -63,7 +63,8 @@ def explore(
                     behind, least = i, share
         exploring[b] = 0 if enough else 1
         if not enough:
-            action[b] = fewest if pulls[fewest, b] <= epsilon * (explored[b] + 1) else behind
+            forced = pulls[fewest, b] <= epsilon * (explored[b] + 1)
+            action[b] = fewest if forced else behind
 
 
 @register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1")

@@ -54,7 +54,7 @@ def ask_observers(
     best_observer: IntArray,
     action: IntArray,
 ) -> None:
-    """Replace a blind arm that is not certainly the best by who tells most about it or its strongest rival."""
+    """Replace an uncertain arm without a self-loop by the best observer of it, or of its strongest rival."""
     for b in range(action.size):
         a = action[b]
         rival = -1
@@ -64,7 +64,8 @@ def ask_observers(
             if k != a and (rival < 0 or index[k, b] > index[rival, b]):
                 rival = k
         if 2.0 * mean[a, b] - index[a, b] < index[rival, b]:
-            action[b] = best_observer[rival if width[rival, b] > width[a, b] else a]
+            less_known = rival if width[rival, b] > width[a, b] else a
+            action[b] = best_observer[less_known]
 
 
 @register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)")

@@ -68,7 +68,8 @@ def play_phase(
             for k in range(n_arms):
                 if left[k, b]:
                     n_left += 1
-                    top = k if top < 0 or mean[k, b] > mean[top, b] else top
+                    leads = top < 0 or mean[k, b] > mean[top, b]
+                    top = k if leads else top
             if n_left <= 1 or m >= phases.shape[0]:
                 arm = max(top, 0)
                 break
@@ -115,7 +116,9 @@ class UCBLP(PooledPolicy):
         super().__init__(problem, streams)
         side = self.side
         self.cover_plays = side.covering_plays()
-        largest = float(np.max(side.sigma, where=side.sees, initial=0.0)) if scale is None else scale
+        largest = scale
+        if largest is None:
+            largest = float(np.max(side.sigma, where=side.sees, initial=0.0))
         self._phases = phase_table(horizon, largest, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
         self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))

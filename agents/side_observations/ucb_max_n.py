@@ -33,7 +33,7 @@ __all__ = ["UCBMaxN"]
 
 @kernel
 def best_seen(mean: FloatArray, seen_by: BoolArray, best_observer: IntArray, chosen: IntArray) -> IntArray:
-    """Of the arms that each lane's arm sees, the one with the largest mean: seen_by (K, K) has a row for each seen."""
+    """Replace each lane's arm by its out-neighbour of largest mean; seen_by (K, K) has a row for each arm seen."""
     action = np.empty_like(chosen)
     best = np.empty(chosen.size)
     for b in range(chosen.size):

@@ -48,7 +48,9 @@ class UCBN(PooledUCB):
     def weigh(self) -> FloatArray:
         """``scale^-2`` for every observation of an arm, so that weighted means are plain ones: (K, K), 0 where none."""
         sees, precision = self.side.sees, self.side.precision
-        least = np.where(sees, precision, np.inf).min(axis=0) if self.scale is None else self.scale**-2.0
+        if self.scale is not None:
+            return np.where(sees, self.scale**-2.0, 0.0)
+        least = np.where(sees, precision, np.inf).min(axis=0)  # of each arm's noisiest observer
         return np.where(sees, least, 0.0)
 
 

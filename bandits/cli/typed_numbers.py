@@ -31,8 +31,10 @@ def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
         value = int(power[1] + (power[2] or "").ljust(int(power[3]), "0"))
     else:
         digits = re.sub(r"(?<=\d)\.(?=\d{3}(\D|$))", "", word)  # of 2.000
-        remedy = f"; write {digits}" if digits != word and digits.isdigit() else ""
-        raise UsageError(f"{option}: '{word}' is not a whole number{remedy}")
+        fault = f"{option}: '{word}' is not a whole number"
+        if digits != word and digits.isdigit():
+            raise UsageError(f"{fault}; write {digits}")
+        raise UsageError(fault)
     if least is not None and value < least:
         raise UsageError(f"{option} must be at least {least:g}, got {value}")
     return value
@@ -44,7 +46,9 @@ def share(option: str) -> Callable[[Any], float]:
     def number(text: Any) -> float:
         word = str(text).strip()
         try:
-            return float(word.removesuffix("%")) / (100 if word.endswith("%") else 1)
+            if word.endswith("%"):
+                return float(word[:-1]) / 100
+            return float(word)
         except ValueError:
             raise UsageError(f"{option}: '{word}' is not a number; write 3% or 0.03") from None
 
@@ -85,8 +89,7 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
 
     rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text, n_arms)]
     if len(rows) == 1 and len(rows[0]) in (1, n_arms):
-        own = rows[0] * n_arms if len(rows[0]) == 1 else rows[0]
-        return [[sd if seen == arm else math.inf for seen in range(n_arms)] for arm, sd in enumerate(own)]
+        return _diagonal(rows[0] * (n_arms // len(rows[0])))
     for i, row in enumerate(rows, start=1):
         if len(row) != n_arms or len(rows) != n_arms:
             raise BadParameter(
@@ -94,6 +97,14 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
                 f"there are {n_arms} means; one number, or one row of {n_arms}, stands for a diagonal"
             )
     warn_of_zeros(rows)
+    return rows
+
+
+def _diagonal(own: list[float]) -> list[list[float]]:
+    """The noise matrix in which each arm observes only itself, at these levels."""
+    rows = [[math.inf] * len(own) for _ in own]
+    for arm, level in enumerate(own):
+        rows[arm][arm] = level
     return rows
 
 

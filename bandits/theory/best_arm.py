@@ -34,7 +34,9 @@ _EDGE = 1e-9
 @inline
 def _log_term(p: float, q: float) -> float:
     """``p log(p / q)``, 0 for p = 0."""
-    return p * (log(p if p > 1e-300 else 1e-300) - log(q if q > 1e-300 else 1e-300)) if p > 0.0 else 0.0
+    if not p > 0.0:
+        return 0.0
+    return p * (log(max(1e-300, p)) - log(max(1e-300, q)))
 
 
 @inline
@@ -48,13 +50,15 @@ def divergence(p: float, q: float, sd: float) -> float:
 
 @inline
 def inside(mean: float, sd: float) -> float:
-    """The mean, but that of rewards that are all 0 or all 1 a little off: else shares could have no end."""
-    return mean if sd > 0.0 or _EDGE < mean < 1.0 - _EDGE else (_EDGE if mean < 0.5 else 1.0 - _EDGE)
+    """Clip a Bernoulli mean away from 0 and 1, where the optimal shares could be unbounded; keep a Gaussian one."""
+    if sd > 0.0 or _EDGE < mean < 1.0 - _EDGE:
+        return mean
+    return _EDGE if mean < 0.5 else 1.0 - _EDGE
 
 
 @inline
 def share(best: float, mean: float, y: float, sd: float, precision: float) -> float:
-    """The x with ``kl(best, m) + x kl(mean, m) = y``, where m is the mean of both with weights 1 and x.
+    """Solve ``kl(best, m) + x kl(mean, m) = y`` for x, where m is the mean of both with weights 1 and x.
 
     The left side is concave in x with the slope ``kl(mean, m)``, so Newton's method rises to the root from 0.
     """
@@ -102,10 +106,12 @@ def optimal_weights(
         best = 0
         nearest = np.inf
         for k in range(1, n_arms):
-            best = k if mean[k, b] > mean[best, b] else best
+            if mean[k, b] > mean[best, b]:
+                best = k
         for k in range(n_arms):
             gap = divergence(inside(mean[best, b], sd), inside(mean[k, b], sd), sd)
-            nearest = gap if k != best and gap < nearest else nearest
+            if k != best and gap < nearest:
+                nearest = gap
         if not 1e-12 < nearest < np.inf:
             ties = 0.0
             for k in range(n_arms):
@@ -154,7 +160,9 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
             m = (w[best] * mean[best, 0] + w[k] * mean[k, 0]) / (w[best] + w[k])
             value = w[best] * divergence(mean[best, 0], m, noise) + w[k] * divergence(mean[k, 0], m, noise)
             least = min(least, value)
-    return (1.0 / least if least > 1e-12 else math.inf), w
+    if least > 1e-12:
+        return 1.0 / least, w
+    return math.inf, w
 
 
 def fewest_samples(means: FloatArray, delta: float, sd: float | None = None) -> float:
@@ -164,4 +172,6 @@ def fewest_samples(means: FloatArray, delta: float, sd: float | None = None) -> 
 
 def information_needed(delta: float) -> float:
     """Information needed against each alternative, ``kl(delta, 1 - delta)``; 0 if delta is at least 1/2."""
-    return float(divergence(delta, 1.0 - delta, 0.0)) if delta < 0.5 else 0.0
+    if delta < 0.5:
+        return float(divergence(delta, 1.0 - delta, 0.0))
+    return 0.0

@@ -34,7 +34,7 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
 
 
 def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
-    """The same by HiGHS.
+    """Solve the covering LP of `solve_simplex` with HiGHS.
 
     HiGHS drops entries below 1e-9 and tolerates absolute errors, so rows are scaled to entries, then to needs, of 1.
     """
@@ -58,7 +58,7 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
 
 
 def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray]:
-    """The same without rounding, for what cancels too much in floating point: dual simplex steps by Bland's rule.
+    """Solve the covering LP in rationals, where floating point cancels too much: dual simplex with Bland's rule.
 
     Takes seconds where there are many arms; random tests with tied means need it a few times in a million programs.
     """

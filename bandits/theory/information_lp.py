@@ -112,7 +112,7 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> Inform
     exploring = _Exploration(precision, gap, free)
     if not exploring.rows.size:
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
-    c, y = exploring.exact() if kind == "graves_lai" and exploring.blind else exploring.linear()
+    c, y = exploring.solve(exact=kind == "graves_lai")
     paid = y * exploring.need > 1e-12 * float(gap @ c)
     plays = (sd_unit / gap_unit) ** 2
     return InformationBound(
@@ -215,8 +215,9 @@ class WarmSimplex:
         self._room = simplex_batch.new_room(self.state)
         self._status = np.zeros(size, dtype=np.int64)
         tame = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < precision.min(where=precision > 0, initial=np.inf)
-        self._sides = np.array([transposed, matrix]) if k > simplex_batch._MOST_ARMS and tame else None
-        self._bases = new_bases(k, 0 if self._sides is None else size)  # a saved policy finds them again
+        by_bases = k > simplex_batch._MOST_ARMS and tame  # large programs keep a small basis, and no tableau
+        self._sides = np.array([transposed, matrix]) if by_bases else None
+        self._bases = new_bases(k, size if by_bases else 0)  # a saved policy finds them again
 
     @property
     def exchanges(self) -> int:
@@ -260,12 +261,13 @@ class WarmSimplex:
             allocation[:, lane] = self._rescue(means[:, lane])
 
     def _rescue(self, mean: FloatArray) -> FloatArray:
+        """Solve the program of one lane in which the compiled simplex failed."""
         gap = np.maximum(mean.max() - mean, self._gap_floor * max(1.0, float(np.ptp(mean))))
         free = np.arange(mean.size) == mean.argmax()
         exploring = _Exploration(self._precision, np.where(free, 0.0, gap), free, self._wanted > 0)
         if not exploring.rows.size:
             return np.zeros_like(mean)
-        return (exploring.exact() if self._exact and exploring.blind else exploring.linear())[0]
+        return exploring.solve(exact=self._exact)[0]
 
 
 class _Point(NamedTuple):
@@ -283,10 +285,12 @@ class _Exploration:
     def __init__(self, precision: FloatArray, gap: FloatArray, free: Any, wanted: Any = True) -> None:
         finite = np.isfinite(precision).all(axis=0)
         seen = (precision[free] > 0).any(axis=0)
-        several = int(free.sum()) > 1
+        open_rows = finite & ~seen & wanted
+        if free.sum() > 1:  # several best arms need not be told apart
+            open_rows &= ~free
         self.gap = gap
         self.least = float(gap[~free].min())
-        self.rows = np.flatnonzero(finite & ~seen & ~(free if several else np.False_) & wanted)
+        self.rows = np.flatnonzero(open_rows)
         self.columns = np.flatnonzero(~free)
         self.leader = int(free.argmax())
         self.blind = self.leader in self.rows
@@ -294,6 +298,12 @@ class _Exploration:
         self.need = np.zeros(gap.size)
         self.retries = 0
         self.solver: Solver = "simplex"
+
+    def solve(self, *, exact: bool) -> tuple[FloatArray, FloatArray]:
+        """Allocation and dual. The exact program differs from the linear one only if the leader does not see itself."""
+        if exact and self.blind:
+            return self.exact()
+        return self.linear()
 
     def linear(self) -> tuple[FloatArray, FloatArray]:
         """Allocation and dual of the linear program."""
@@ -315,7 +325,9 @@ class _Exploration:
             else:
                 right, above = middle, point
         below, above = below or point, above or point
-        share = above.slope / (above.slope - below.slope) if above.slope > below.slope else 0.0  # where the slope is 0
+        share = 0.0
+        if above.slope > below.slope:  # interpolate to where the slope is 0
+            share = above.slope / (above.slope - below.slope)
         allocation = above.allocation + share * (below.allocation - above.allocation)
         return allocation, above.dual + share * (below.dual - above.dual)
 
@@ -331,16 +343,20 @@ class _Exploration:
         return _Point(c, y, float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()))
 
     def _solve(self) -> tuple[FloatArray, FloatArray]:
-        need, cost = self.need[self.rows], self.gap[self.columns]
+        """Solve for the current needs: by our simplex, else by HiGHS, else in rationals."""
+        need = self.need[self.rows]
+        cost = self.gap[self.columns]
         solution = solve_simplex(self.matrix, need, cost)
         if solution is None:
             self.retries += 1
-            self.solver = "highs" if self.solver == "simplex" else self.solver
+            if self.solver == "simplex":
+                self.solver = "highs"
             solution = solve_highs(self.matrix, need, cost)
         if solution is None:
             self.solver = "rational"
             solution = solve_rationally(self.matrix, need, cost)
-        c, y = np.zeros(self.gap.size), np.zeros(self.gap.size)
+        c = np.zeros(self.gap.size)
+        y = np.zeros(self.gap.size)
         c[self.columns], y[self.rows] = solution
         return c, y
 

@@ -41,8 +41,7 @@ class InstanceBound:
     def as_json(self) -> dict[str, Any]:
         """The bound as plain data."""
         bound = self.bound
-        at_horizon = {"horizon": self.horizon, "regret": self._regret()} if self.horizon else {}
-        return {
+        fields: dict[str, Any] = {
             "kind": bound.kind,
             "status": bound.status,
             "value": bound.value,
@@ -51,8 +50,10 @@ class InstanceBound:
             "dual": bound.dual.tolist(),
             "binding": bound.binding,
             "solver": bound.solver,
-            **at_horizon,
         }
+        if self.horizon:
+            fields |= {"horizon": self.horizon, "regret": self._regret()}
+        return fields
 
     def parts(self) -> Parts:
         """The allocation, arm by arm, and below it the bound itself."""
@@ -73,7 +74,9 @@ class InstanceBound:
 
     def _regret(self) -> float:
         """The bound after the horizon."""
-        return math.inf if self.bound.status == "infinite" else self.bound.value * math.log(self.horizon or 1)
+        if self.bound.status == "infinite":
+            return math.inf
+        return self.bound.value * math.log(self.horizon or 1)
 
     def _table(self) -> TextTable:
         bound = self.bound
@@ -84,7 +87,10 @@ class InstanceBound:
         binding = "not seen" if bound.status == "infinite" else "binding"
         rows = []
         for arm, (mean, plays, price) in enumerate(zip(self.means, bound.allocation, bound.dual, strict=True)):
-            played = ["free" if mean == best and plays == 0 else number(plays * scale) for scale in scales.values()]
+            if mean == best and plays == 0:
+                played = ["free"] * len(scales)
+            else:
+                played = [number(plays * scale) for scale in scales.values()]
             mark = binding if arm in bound.binding else ""
             rows.append([str(arm), number(mean), number(best - mean), *played, number(price), mark])
         heads = ["arm", "mean", "gap", *scales, "price of information", ""]

@@ -87,6 +87,12 @@ def exchange(tableau: FloatArray, p: int, q: int) -> None:
 
 
 @inline
+def _precedes(label: int, chosen: int, better: bool, lowest: bool) -> bool:
+    """Whether a candidate replaces the chosen one: by Bland's rule of the lowest label, or else if it is better."""
+    return label < chosen if lowest else better
+
+
+@inline
 def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     """Write the values x of the basic variables.
 
@@ -110,7 +116,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     p, worst = -1, 0.0
     for i in range(m):
         lack = lower[basic[i]] - x[i]
-        if lack > 0.0 and (p < 0 or (basic[i] < basic[p] if lowest else lack > worst)):
+        if lack > 0.0 and (p < 0 or _precedes(basic[i], basic[p], lack > worst, lowest)):
             size = lower[basic[i]]
             for q in range(n):
                 size += abs(tableau[i, q]) * weight[q]
@@ -142,7 +148,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
                 d[q] += tableau[i, q] * rate
     p, worst = -1, 0.0
     for q in range(n):
-        if d[q] < 0.0 and (p < 0 or (nonbasic[q] < nonbasic[p] if lowest else d[q] < worst)):
+        if d[q] < 0.0 and (p < 0 or _precedes(nonbasic[q], nonbasic[p], d[q] < worst, lowest)):
             size = cost[nonbasic[q]]
             for i in range(m):
                 size += abs(tableau[i, q]) * weight[i]
@@ -161,7 +167,7 @@ def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: i
         pivot = tableau[p, j]
         if pivot > _SMALLEST_PIVOT:
             ratio = max(d[j], 0.0) / pivot
-            tie = ratio == best and (nonbasic[j] < nonbasic[q] if lowest else pivot > tableau[p, q])
+            tie = ratio == best and _precedes(nonbasic[j], nonbasic[q], pivot > tableau[p, q], lowest)
             if q < 0 or ratio < best or tie:
                 q, best = j, ratio
     return q
@@ -176,7 +182,7 @@ def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: F
         pivot = -tableau[i, q]
         if pivot > _SMALLEST_PIVOT:
             ratio = max(x[i] - lower[basic[i]], 0.0) / pivot
-            tie = ratio == best and (basic[i] < basic[p] if lowest else pivot > -tableau[p, q])
+            tie = ratio == best and _precedes(basic[i], basic[p], pivot > -tableau[p, q], lowest)
             if p < 0 or ratio < best or tie:
                 p, best = i, ratio
     return p

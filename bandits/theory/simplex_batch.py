@@ -74,9 +74,10 @@ def new_state(n_arms: int, size: int) -> State:
 
 
 def new_room(state: State) -> tuple[State, Block]:
-    """What `solve_listed` needs besides: a state for `sort_tableaus` to write to, and a block."""
+    """Allocate the scratch space of `solve_listed`: a state for `sort_tableaus` to write to, and a block."""
     _, k, width = state.basic.shape
-    return new_state(k, len(state.age) if k <= _MOST_ARMS else 0), Block(
+    size = len(state.age) if k <= _MOST_ARMS else 0
+    return new_state(k, size), Block(
         mean=zeros((k, width)),
         gap=zeros((k, width)),
         lower=zeros((2 * k, width)),
@@ -300,7 +301,8 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
     status = SOLVED
     left = -37.0
     right = 37.0
-    for step in range(1 + _BISECTIONS if blind else 1):  # the first at the least information that the leader can have
+    steps = 1 + _BISECTIONS if blind else 1
+    for step in range(steps):  # the first is at the least information that the leader can have
         growth = exp(0.5 * (left + right)) if step else 0.0
         if blind and not write_blind_needs(growth, leader, gap, least, open_row, row_scale, lower):
             continue

@@ -114,7 +114,9 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
         if value[i] < worst and value[i] < -_ROUNDING * abs(bound[lane.basic[s, i]]):
             position = i
             worst = value[i]
-    for j in range(slack.size if position < 0 else 0):
+    if position >= 0:
+        return position, constraint
+    for j in range(slack.size):
         if slack[j] < worst and slack[j] < -_ROUNDING * abs(bound[j]):
             constraint = j
             worst = slack[j]
@@ -185,14 +187,17 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
             fall[j] = -sign * inverse[o, leaves, j]
     write_loads(lane, o, k, fall, shrink)
     for j in range(shrink.size):
-        shrink[j] = sign * (shrink[j] - (lane.matrix[o, tightens, j] if tightens >= 0 else 0.0))
+        tightened = lane.matrix[o, tightens, j] if tightens >= 0 else 0.0
+        shrink[j] = sign * (shrink[j] - tightened)
     for j in range(k):
         shrink[basic[s, j]] = lane.slack[o, basic[s, j]] = 0.0
     other_leaves, enters, length = move(lane, o, k, fall, shrink)
     if length == np.inf:
         return -1
 
-    i, r = leaves if leaves >= 0 else k, other_leaves if other_leaves >= 0 else k  # the positions that change
+    # The positions that change in the two bases; k is a new one at the end.
+    i = leaves if leaves >= 0 else k
+    r = other_leaves if other_leaves >= 0 else k
     grows = tightens >= 0 and enters >= 0
     if enters >= 0:
         write_values(lane, s, k, lane.matrix[s, enters], column)
@@ -203,9 +208,15 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         lane.slack[o, basic[s, i]] = length
         for j in range(k):
             fall[j] = inverse[o, i, j]
-    pivot = -sign * shrink[enters] if grows else fall[r] if enters < 0 else column[i]
+    if grows:
+        pivot = -sign * shrink[enters]
+    elif enters < 0:
+        pivot = fall[r]
+    else:
+        pivot = column[i]
+    divisor = -pivot if grows else pivot
     for j in range(k):
-        row[j] = (-fall[j] if grows else fall[j]) / pivot
+        row[j] = fall[j] / divisor
     subtract_outer(inverse[o], column, row, k)
     subtract_outer(inverse[s], row, column, k)
     if enters >= 0:
@@ -216,7 +227,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
         basic[o, r] = tightens
         lane.value[o, r] = length
         for j in range(k):
-            inverse[o, j, r] = inverse[s, r, j] = (-column[j] if grows else column[j]) / pivot
+            inverse[o, j, r] = inverse[s, r, j] = column[j] / divisor
     if grows:
         inverse[o, k, k] = inverse[s, k, k] = 1.0 / pivot
         return k + 1
@@ -289,7 +300,7 @@ def solve_by_bases(
     program: Program, matrix: FloatArray, bases: Bases, block: Block,
     means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Like `simplex_batch.solve_listed`, with the matrix of both sides (2, K, K); FAILED lanes are left to that."""
+    """Solve the listed lanes with the matrix of both sides (2, K, K); `simplex_batch` takes those that fail."""
     n_arms = means.shape[0]
     worst = SOLVED
     value = np.empty((2, n_arms))
@@ -305,7 +316,8 @@ def solve_by_bases(
         blind = program.exact and program.unseen[block.leader[0], block.leader[0]] > 0.0
         lane = Lane(matrix, bases.bound[b], bases.basic[b], bases.inverse[b], value, slack, scratch)
         status[n] = FAILED
-        for attempt in range(2 if finite and not blind else 0):  # the second from an empty basis
+        attempts = 2 if finite and not blind else 0  # the second starts from an empty basis
+        for attempt in range(attempts):
             k = bases.size[b]
             for s in range(1, -1, -1):
                 write_bound(program, block, s, lane.bound[s])

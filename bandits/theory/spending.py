@@ -21,7 +21,8 @@ def _solve_lanes(value: FloatArray, cost: FloatArray, rate: FloatArray, plan: Fl
     n = cost.shape[0] + 1
     matrix = np.empty((n_arms, n))
     transposed = np.empty((n, n_arms))
-    lower, price = np.zeros(n + n_arms), np.zeros(n + n_arms)
+    lower = np.zeros(n + n_arms)
+    price = np.zeros(n + n_arms)
     work = simplex.new_work(n_arms, n)
     age = np.zeros(2, dtype=np.int64)
     for b in range(value.shape[1]):

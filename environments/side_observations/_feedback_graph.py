@@ -25,7 +25,7 @@ Graph = BuiltIn | Sequence[Sequence[int]]
 Weights = Literal["sigma", "precision", "ignore"]
 
 _SEED = 15101508  # of the numbered draws, whatever the seed of the run
-_MEANS, _SEES, _LEVELS = 0, 1, 2  # their tables
+_MEANS, _SEES, _LEVELS = 0, 1, 2  # the rounds of the random stream that each draw uses
 
 
 def instance(
@@ -41,17 +41,20 @@ def instance(
 ) -> tuple[FloatArray, FloatArray]:
     """Return the means (K,) and the noise matrix (K, K), infinite where unobserved; draw what is not given.
 
+    The arguments are the parameters of `GaussianSideObservations`.
+
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
     within("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
-    read = resolve(given | {"weights": weights} | ({"directed": True} if directed else {}))  # for direct construction
+    # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
+    read = resolve(given | {"weights": weights, "directed": directed or None})
     means = read["means"]
     sigma = read["sigma"]
     graph = read.get("graph")
     n_arms = read["n_arms"]
-    directed = read.get("directed", False)
+    directed = bool(read.get("directed"))
     loops = read.get("self_loops") is not False
     if read.get("weights") is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
@@ -66,10 +69,13 @@ def instance(
             "directed."
         )
     rows = _rows(sigma)
-    mean = None if means is None else vector("means", means)
-    k = _n_arms(rows if mean is None else mean, n_arms)
     drawn = Streams(_SEED, first=draw).instance
-    mean = drawn.uniforms(_MEANS, k).ravel() if mean is None else mean
+    if means is None:
+        k = _n_arms(rows, n_arms)
+        mean = drawn.uniforms(_MEANS, k).ravel()
+    else:
+        mean = vector("means", means)
+        k = _n_arms(mean, n_arms)
     if (density is not None) != (graph == "random"):
         raise ValueError(
             f"graph='random' and density (the edge probability) need each other, got graph={graph!r} and "
@@ -130,7 +136,8 @@ def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int)
         raise ValueError(f"density must lie in [0, 1], got {density:g}: it is the probability of each edge")
     sees, share = (stream.uniforms(table, n_arms**2).reshape(n_arms, n_arms) for table in (_SEES, _LEVELS))
     levels = np.where(sees < density, low + (high - low) * share, np.inf)
-    np.fill_diagonal(levels, low if low == high else low * math.sqrt(high / low))
+    own = low if low == high else low * math.sqrt(high / low)  # the geometric mean; low may be 0 if they are equal
+    np.fill_diagonal(levels, own)
     return levels
 
 

@@ -184,7 +184,7 @@ class GaussianSideObservations(BaseEnvironment):
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """How far the mean of an arm lies below the best, for an arm of each replication: (B,)."""
+        """Return the gap of each replication's arm, the best mean minus its own: (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap
 

@@ -112,7 +112,7 @@ def _arm_name(facts: CellInfo, arm: int) -> str:
 
 
 def _reason(facts: CellInfo) -> str:
-    """Why there is nothing to compare with."""
+    """The reason why an environment has no allocation to compare with."""
     if facts.bound is None:
         return "no bound is known"
     if facts.bound.allocation is None:
@@ -123,6 +123,7 @@ def _reason(facts: CellInfo) -> str:
 def _draw_panel(
     panel: Any, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
 ) -> None:
+    """Draw the bars of one environment: for each group of arms, the bound's and then each agent's."""
     centres = np.arange(len(groups), dtype=np.float64)
     width = 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width
@@ -135,7 +136,7 @@ def _draw_panel(
     for agent, played in pulls.items():
         i = colours.index(agent)
         at.append(left + width * (1 + labels.index(agent)))
-        middle, low, high = at_round(_of_groups(played, groups).astype(np.float64), band)
+        middle, low, high = at_round(_group_plays(played, groups).astype(np.float64), band)
         mean.append(middle)
         ends.append(np.stack([middle - low, high - middle]))
         panel.bar(at[-1], mean[-1], width, label=plain_text(agent), edgecolor="white", linewidth=0.0, **bar_style(i))
@@ -148,7 +149,7 @@ def _draw_panel(
     cap = min(2.0, 30 * width)
     whiskers = np.nan_to_num(arms[:, whole])
     panel.errorbar(positions[whole], means[whole], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
-    _say_height(panel, np.append(positions, left), np.append(means, asked), top)
+    _label_cut_bars(panel, np.append(positions, left), np.append(means, asked), top)
     for x in left[asked == 0]:
         panel.text(x, 0, "0", ha="center", va="bottom", fontsize=current().sizes["small"])
     panel.set_xlim(-0.5, len(groups) - 0.5)
@@ -158,8 +159,8 @@ def _draw_panel(
     panel.set_ylabel("plays")
 
 
-def _of_groups(pulls: IntArray, groups: list[_Group]) -> IntArray:
-    """Plays of each group, (R, G), of the plays of each arm, (R, K)."""
+def _group_plays(pulls: IntArray, groups: list[_Group]) -> IntArray:
+    """Add up the plays of the arms (R, K) within each group: (R, G)."""
     return np.stack([pulls[:, group.arms].sum(axis=1) for group in groups], axis=1)
 
 
@@ -172,8 +173,8 @@ def _top(asked: FloatArray, mean: FloatArray, half: FloatArray) -> float:
     return 1.08 * height or 1.08 * float(asked.max()) or 1.0
 
 
-def _say_height(panel: Any, positions: FloatArray, heights: FloatArray, top: float) -> None:
-    """Write upon each bar that is cut how high it is."""
+def _label_cut_bars(panel: Any, positions: FloatArray, heights: FloatArray, top: float) -> None:
+    """Write its height on each bar that the top of the axis cuts off."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.85, "pad": 0.4}
     for x, height in zip(positions, heights, strict=True):
         if height > top:
