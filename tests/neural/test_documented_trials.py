@@ -13,6 +13,7 @@ from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
 PAGE = snippets.ROOT / "docs/neural.md"
+REFERENCE = snippets.ROOT / "docs/reference/neural-trials.md"
 
 
 @pytest.fixture
@@ -58,11 +59,11 @@ def test_the_search_for_an_adapter_ends_with_one_that_peft_loads(bandits, monkey
 
 @pytest.fixture
 def tracked(ran, tmp_path, monkeypatch):
-    """Run the first trial with a listener of the page; return the logged values of each replication."""
+    """Run the first trial with a listener of the reference; return the logged values of each replication."""
 
     def run(file: str):
         monkeypatch.chdir(tmp_path)
-        (listener,) = [block.text for block in snippets.blocks(PAGE) if block.file == file]
+        (listener,) = [block.text for block in snippets.blocks(REFERENCE) if block.file == file]
         (tmp_path / file).write_text(listener)
         load_plugin(tmp_path / file)
         log = ran("my_trial.py", trial("my_trial"), replications=2)
