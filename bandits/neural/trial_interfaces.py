@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from .batch import Batch
-    from .training.declared import Training
+    from .trial_cells import Training
 
 
 class SupportsRun(Protocol):

@@ -149,7 +149,7 @@ def tweedie(z: Tensor, eps: Tensor, alpha: float) -> Tensor:
 def ddim_step(
     clean: Tensor, eps: Tensor, alpha: float, earlier: float, eta: float = 0.0, noise: Tensor | None = None
 ) -> Tensor:
-    """From the estimate of the clean sample at ``alpha`` to a sample at ``earlier``.
+    """Step from the estimate of the clean sample at ``alpha`` to a sample at ``earlier``.
 
     Args:
         clean: ``E[z_0 | z_t]``.

@@ -153,7 +153,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
 
 
 def _check_networks(pipeline: Any, folder: Path) -> None:
-    """Refuse pipelines whose networks want more than latents, an index and words."""
+    """Refuse pipelines whose networks need other inputs than latents, a time step and text embeddings."""
     name = f"the pipeline at '{folder}'"
     unet, vae = pipeline.unet.config, pipeline.vae.config
     if unet.in_channels != vae.latent_channels or unet.out_channels != vae.latent_channels:

@@ -36,7 +36,7 @@ class Declared:
 
 
 def changed(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
-    """All settings of a registered recipe, some changed.
+    """Return the settings of a registered recipe, with these changes.
 
     Raises:
         UnknownName: There is no such recipe.

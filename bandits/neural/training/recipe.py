@@ -32,13 +32,13 @@ class Draws:
         self._device = device
 
     def rows(self, data: Data, count: int) -> Any:
-        """So many samples of the data, with replacement; as a tuple where the data are one."""
+        """Draw a minibatch with replacement; a tuple of tensors if the data are a tuple."""
         chosen = torch.from_numpy(self._generator.integers(len(parts(data)[0]), size=count))
         found = tuple(tensor[chosen.to(tensor.device)] for tensor in parts(data))
         return found if isinstance(data, tuple) else found[0]
 
     def integers(self, high: int, count: int) -> Tensor:
-        """Whole numbers below ``high``, (count,)."""
+        """Draw whole numbers below ``high``, (count,)."""
         return torch.from_numpy(self._generator.integers(high, size=count)).to(self._device)
 
     def uniform(self, *shape: int) -> Tensor:
@@ -46,7 +46,7 @@ class Draws:
         return torch.from_numpy(self._generator.random(shape, dtype=np.float32)).to(self._device)
 
     def spread(self, count: int) -> Tensor:
-        """One draw from each of ``count`` equal parts of [0, 1), float32: a loss at such times varies less."""
+        """Draw stratified times, one from each of ``count`` equal parts of [0, 1), float32: the loss varies less."""
         drawn = ((np.arange(count) + self._generator.random()) / count).astype(np.float32)
         return torch.from_numpy(np.minimum(drawn, np.float32(1 - 2**-24))).to(self._device)
 

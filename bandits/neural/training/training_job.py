@@ -51,7 +51,7 @@ class TrainingJob(Job):
         """Nothing: a model is trained once."""
 
     def estimate(self, step_s: float | None = None) -> Estimate:
-        """From the number of steps and the seconds of one, or a guess; nothing where the model is in the cache."""
+        """Estimate the cost from the number of steps, and the seconds of one or a guess; a cached model costs none."""
         training = self.cell.training
         steps = changed(training.recipe, training.settings)["steps"]
         seconds = 1e-3 if self.is_cached() else (step_s or _STEP_S) * steps
@@ -117,5 +117,5 @@ class TrainingJob(Job):
             return None
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
-        """Refuse: a training is not run twice."""
+        """Refuse to replay: a training is not run twice."""
         raise PlayError(f"{self.label} is not replayed: trials record the weights that they used")
