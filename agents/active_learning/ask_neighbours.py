@@ -15,6 +15,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.neighbours import nearest
@@ -22,7 +23,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from .._policy import ScorePolicy
 from ..stochastic._rewards import need_unit_interval
 
@@ -49,9 +49,9 @@ class AskNeighbours(ScorePolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, neighbours: int = 10, luck: float = 0.5, against: float = 0.2
     ) -> None:
-        check_at_least("neighbours", neighbours, 1)
-        check_at_least("luck", luck, 0)
-        check_at_least("against", against, 0)
+        checks.at_least("neighbours", neighbours, 1)
+        checks.at_least("luck", luck, 0)
+        checks.at_least("against", against, 0)
         need_unit_interval(problem)
         super().__init__(problem, streams)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values

@@ -25,6 +25,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.applications.active_learning.patterns import groups_of, links_between
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
@@ -32,7 +33,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GPCDPP"]
@@ -58,8 +58,8 @@ class GPCDPP:
     remembers = ()
 
     def __init__(self, problem: Problem, streams: Streams, *, theta: float = 0.25, neighbours: int = 10) -> None:
-        check_within("theta", theta, "[0, 1]")
-        check_at_least("neighbours", neighbours, 1)
+        checks.within("theta", theta, "[0, 1]")
+        checks.at_least("neighbours", neighbours, 1)
         need_unit_interval(problem)
         values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
         x = np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1)

@@ -10,11 +10,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import exp, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_positive, known_horizon
+from .._requirements import known_horizon
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_weights", "least_loss"]
@@ -122,7 +123,7 @@ class LossEstimator(DrawnArm):
 
 def default_rate(problem: Problem, eta: float | None) -> float:
     """Learning rate: as given, else ``sqrt(2 log(K) / (T K))``."""
-    check_positive("eta", eta, "leave it out for sqrt(2 log(K) / (T K))")
+    checks.positive("eta", eta, "leave it out for sqrt(2 log(K) / (T K))", optional=True)
     if eta is not None:
         return eta
     horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")

@@ -19,11 +19,11 @@ References:
 
 from __future__ import annotations
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from ._adversarial import LossEstimator, default_rate, exponential_weights
 
 __all__ = ["EXP3"]
@@ -41,7 +41,7 @@ class EXP3(LossEstimator):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None, gamma: float = 0.0) -> None:
-        check_within("gamma", gamma, "[0, 1]", "it is the share of uniform play")
+        checks.within("gamma", gamma, "[0, 1]", "it is the share of uniform play")
         super().__init__(problem, streams)
         self.eta = default_rate(problem, eta)
         self.gamma = gamma

@@ -16,11 +16,11 @@ References:
 
 from __future__ import annotations
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._adversarial import LossEstimator, default_rate, exponential_weights
 
 __all__ = ["EXP3IX"]
@@ -42,7 +42,7 @@ class EXP3IX(LossEstimator):
     ) -> None:
         super().__init__(problem, streams)
         self.eta = default_rate(problem, eta)
-        check_at_least("gamma", gamma, 0, "leave it out for eta / 2")
+        checks.at_least("gamma", gamma, 0, "leave it out for eta / 2", optional=True)
         self.gamma = self.bias = self.eta / 2.0 if gamma is None else gamma
 
     def distribution(self, t: int) -> None:

@@ -26,13 +26,13 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ..stochastic._rewards import need_unit_interval
 from ._adversarial import DrawnArm
 
@@ -78,9 +78,9 @@ class EXP3S(DrawnArm):
         gamma: float | None = None,
         alpha: float | None = None,
     ) -> None:
-        check_at_least("changes", changes, 1, "if the best arm never changes, use exp3")
-        check_within("gamma", gamma, "(0, 1]", "it is the share of uniform play")
-        check_at_least("alpha", alpha, 0, "leave it out for 1 / T")
+        checks.at_least("changes", changes, 1, "if the best arm never changes, use exp3")
+        checks.within("gamma", gamma, "(0, 1]", "it is the share of uniform play", optional=True)
+        checks.at_least("alpha", alpha, 0, "leave it out for 1 / T", optional=True)
         if problem.horizon is None and (gamma is None or alpha is None):
             raise UnsupportedProblem("needs the horizon for its default parameters, got none: pass gamma= and alpha=")
         need_unit_interval(problem)

@@ -6,6 +6,7 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.kernels import inline, kernel, log
@@ -13,7 +14,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import divergence
 
-from .._checks import check_within
 from .._policy import Family
 from ..stochastic._index import update_means
 from ..stochastic._rewards import noise_or_unit_interval
@@ -148,7 +148,7 @@ class FixedConfidence(Identifier):
 
 def check_delta(delta: float) -> None:
     """Refuse what is no probability of an error."""
-    check_within("delta", delta, "(0, 1)", "it is the probability of a wrong recommendation")
+    checks.within("delta", delta, "(0, 1)", "it is the probability of a wrong recommendation")
 
 
 def common_noise(problem: Problem) -> float:

@@ -27,12 +27,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ..stochastic.kl_ucb import kl_ucb_index
 from ._identify import FixedConfidence, Threshold, leader_of, practical_evidence, samples_so_far
 
@@ -143,7 +143,7 @@ class LUCB(FixedConfidence):
         epsilon: float = 0.0,
         threshold: Threshold = "proved",
     ) -> None:
-        check_at_least("epsilon", epsilon, 0, "it is a difference of means")
+        checks.at_least("epsilon", epsilon, 0, "it is a difference of means")
         super().__init__(problem, streams, delta, threshold)
         self.epsilon = epsilon
         self.steps = np.full(streams.size, float(problem.n_arms))

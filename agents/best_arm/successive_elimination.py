@@ -22,12 +22,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._identify import FixedConfidence, Threshold, practical_evidence
 
 __all__ = ["SuccessiveElimination"]
@@ -93,7 +93,7 @@ class SuccessiveElimination(FixedConfidence):
         c: float = 4.0,
         threshold: Threshold = "proved",
     ) -> None:
-        check_at_least("c", c, 1, "the published value is 4")
+        checks.at_least("c", c, 1, "the published value is 4")
         super().__init__(problem, streams, delta, threshold)
         self._c = c
         self.active = np.ones_like(self.mean)

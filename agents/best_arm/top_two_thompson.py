@@ -21,12 +21,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from ._identify import FixedConfidence, Threshold, evidence_between
 
 __all__ = ["TopTwoThompson"]
@@ -68,7 +68,7 @@ class TopTwoThompson(FixedConfidence):
         beta: float = 0.5,
         threshold: Threshold = "practical",
     ) -> None:
-        check_within("beta", beta, "(0, 1)", "it is the probability of playing the leader")
+        checks.within("beta", beta, "(0, 1)", "it is the probability of playing the leader")
         super().__init__(problem, streams, delta, threshold)
         self.beta = beta
         self._stream = streams.agent

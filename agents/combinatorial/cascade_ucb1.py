@@ -18,12 +18,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import HUGE, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._lists import ListPolicy
 
 __all__ = ["CascadeUCB1"]
@@ -38,7 +38,7 @@ class CascadeUCB1(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.5) -> None:
-        check_positive("c", c, "with c <= 0 it never explores")
+        checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c = c
 

@@ -17,12 +17,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._lists import ListPolicy
 
 __all__ = ["CUCB"]
@@ -37,7 +37,7 @@ class CUCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.5) -> None:
-        check_positive("c", c, "with c <= 0 CUCB never explores")
+        checks.positive("c", c, "with c <= 0 CUCB never explores")
         super().__init__(problem, streams)
         self.c = c
 

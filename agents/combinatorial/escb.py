@@ -19,13 +19,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._lists import AWAY, ListPolicy
 
 __all__ = ["ESCB"]
@@ -61,7 +61,7 @@ class ESCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
-        check_positive("c", c, "with c <= 0 ESCB never explores")
+        checks.positive("c", c, "with c <= 0 ESCB never explores")
         super().__init__(problem, streams)
         places = problem.n_places or 1
         if problem.lists is None and (n_lists := math.comb(problem.n_arms, places)) > MOST:

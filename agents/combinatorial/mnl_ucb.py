@@ -23,6 +23,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
@@ -30,7 +31,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.theory.assortment import best_assortment
 
-from .._checks import check_positive
 from ._lists import ListPolicy
 
 __all__ = ["MNLUCB"]
@@ -64,7 +64,7 @@ class MNLUCB(ListPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 1.0) -> None:
-        check_positive("c", c, "with c <= 0 it never explores")
+        checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         if problem.prices is None:
             raise UnsupportedProblem("needs item prices, as in the environment assortment: without prices, use cucb")

@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import known_horizon
+from .._requirements import known_horizon
 from ._lists import ListPolicy
 
 __all__ = ["TopRank"]

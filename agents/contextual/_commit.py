@@ -11,7 +11,7 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._checks import known_context
+from .._requirements import known_context
 
 __all__ = ["QueryAndCommit", "fixed_features", "largest_noise"]
 

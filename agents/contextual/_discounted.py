@@ -11,13 +11,14 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, power, unsigned
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from .._checks import check_positive, check_within, known_horizon
+from .._requirements import known_horizon
 from ._packed import solve, solve_lower, write_squares
 from ._ridge import Ridge, cholesky
 
@@ -166,9 +167,9 @@ class DiscountedRidge(Ridge):
 def discount_for(problem: Problem, dimension: int, variation: float, gamma: float | None) -> float:
     """``1 - (variation / (d T))^(2 / 3)``, unless gamma is given."""
     if gamma is not None:
-        check_within("gamma", gamma, "(0, 1]", "1 means no discounting")
+        checks.within("gamma", gamma, "(0, 1]", "1 means no discounting", optional=True)
         return gamma
-    check_positive("variation", variation, "for a stationary problem, use linucb")
+    checks.positive("variation", variation, "for a stationary problem, use linucb")
     horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)
     if gamma <= 0.0:

@@ -12,14 +12,15 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_at_least, known_context
 from .._policy import Tie
+from .._requirements import known_context
 from ..stochastic._rewards import NoiseLevel
 from ._bulk import FIRST, BulkPolicy
 from ._packed import take
@@ -94,7 +95,7 @@ def parameter_length(problem: Problem, parameter_norm: float | None) -> float:
 
     M is the largest size of a reward, and L that of the features; 1 if they are larger or unknown.
     """
-    check_at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter")
+    checks.at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter", optional=True)
     context = known_context(problem)
     if parameter_norm is not None:
         return parameter_norm
@@ -128,7 +129,7 @@ def feature_length(context: Context, feature_norm: float | None) -> float:
     length = context.feature_norm if feature_norm is None else feature_norm
     if length is None:
         raise UnsupportedProblem("needs a bound on the feature norm, got none from the environment: pass feature_norm=")
-    check_at_least("feature_norm", length, 0)
+    checks.at_least("feature_norm", length, 0, optional=True)
     return length
 
 

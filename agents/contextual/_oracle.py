@@ -20,13 +20,13 @@ from weakref import WeakValueDictionary
 import numpy as np
 from numpy.typing import NDArray
 
+from bandits import checks
 from bandits.errors import BadParameter, in_one_line
 from bandits.numerics.arrays import zeros
 from bandits.numerics.seeding import reproducibly, reseed, seed_estimator
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from .._checks import check_at_least
 from .._policy import Tie
 from ..stochastic._rewards import NoiseLevel
 from ._estimators import estimator_of, text_of
@@ -238,7 +238,7 @@ class OraclePolicy(LinearPolicy):
         oracle: str | None = None,
         refit: float = REFIT,
     ) -> None:
-        check_at_least("refit", refit, 0, "it is the share by which the data must grow")
+        checks.at_least("refit", refit, 0, "it is the share by which the data must grow")
         refuse_with_oracle(oracle, ridge=ridge)
         if oracle is None and refit != REFIT:
             raise ValueError(f"refit={refit} applies only to an oracle: pass oracle=, or leave it out")

@@ -18,12 +18,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import FEW_LANES
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray
 
-from .._checks import check_positive
 from . import _packed, _panels, _wide
 
 __all__ = ["FreshPosterior", "Posterior", "Ridge", "check_ridge", "cholesky"]
@@ -260,4 +260,4 @@ def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
 
 def check_ridge(ridge: float) -> None:
     """Refuse a lambda that is not positive and finite."""
-    check_positive("ridge", ridge, "without it the Gram matrix is singular in round 1")
+    checks.positive("ridge", ridge, "without it the Gram matrix is singular in round 1")

@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import full, zeros
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_at_least, check_within
 from .._policy import ScorePolicy, Tie
 from ._linear import models_of
 from ._network import Network, first_network
@@ -64,10 +64,10 @@ class TrainedNetwork:
     def __init__(
         self, context: Context, n_models: int, streams: Streams, units: int, passes: int, rate: float, memory: int
     ) -> None:
-        check_at_least("units", units, 1)
-        check_at_least("passes", passes, 1)
-        check_at_least("memory", memory, 1)
-        check_within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
+        checks.at_least("units", units, 1)
+        checks.at_least("passes", passes, 1)
+        checks.at_least("memory", memory, 1)
+        checks.within("rate", rate, "(0, 2)", "it is the share of the error that one step removes")
         length = context.feature_norm or math.sqrt(context.n_features)
         self._one = length / math.sqrt(context.n_features)  # a constant feature, as large as the others
         d = context.n_features + 1

@@ -24,12 +24,12 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._linear import parameter_length
 from ._oracle import OraclePolicy, refuse_with_oracle
 from ._packed import take
@@ -72,8 +72,8 @@ class BootstrappedLinear(OraclePolicy):
         prior_sd: float | None = None,
         **shared: Any,
     ) -> None:
-        check_at_least("replicates", replicates, 1, "it is the number of regressions")
-        check_at_least("prior_sd", prior_sd, 0)
+        checks.at_least("replicates", replicates, 1, "it is the number of regressions")
+        checks.at_least("prior_sd", prior_sd, 0, optional=True)
         refuse_with_oracle(shared.get("oracle"), prior_sd=prior_sd)
         super().__init__(problem, streams, copies=replicates, **shared)
         self.replicates = replicates

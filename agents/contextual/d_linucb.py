@@ -30,12 +30,12 @@ from __future__ import annotations
 import math
 from typing import Any
 
+from bandits import checks
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ..stochastic._rewards import NoiseLevel
 from ._discounted import DiscountedRidge, discount_for
 from ._linear import LinearPolicy, feature_length, parameter_length
@@ -78,8 +78,8 @@ class DLinUCB(LinearPolicy):
         feature_norm: float | None = None,
         **shared: Any,
     ) -> None:
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
-        check_at_least("alpha", alpha, 0, "it scales the confidence widths")
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.at_least("alpha", alpha, 0, "it scales the confidence widths")
         noise = NoiseLevel(problem, scale, streams.size)
         super().__init__(problem, streams, noise, **shared)
         dimension = self.models.dimension

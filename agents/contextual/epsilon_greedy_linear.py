@@ -16,12 +16,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import checks
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, check_within
 from ..stochastic.epsilon_greedy import explore
 from ._oracle import OraclePolicy
 
@@ -53,8 +53,8 @@ class EpsilonGreedyLinear(OraclePolicy):
         c: float = 0.5,
         **shared: Any,
     ) -> None:
-        check_within("epsilon", epsilon, "[0, 1]")
-        check_positive("c", c)
+        checks.within("epsilon", epsilon, "[0, 1]")
+        checks.positive("c", c)
         super().__init__(problem, streams, **shared)
         self._fixed = epsilon
         self._decay = decay

@@ -28,11 +28,11 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ._commit import QueryAndCommit, fixed_features, largest_noise
 
 __all__ = ["GOptimal", "g_optimal_design"]
@@ -99,8 +99,8 @@ class GOptimal(QueryAndCommit):
     ) -> None:
         if not 1e-75 <= accuracy <= 1e75:
             raise ValueError(f"accuracy must be positive and lie in [1e-75, 1e75], got {accuracy:g}")
-        check_within("delta", delta, "(0, 1)")
-        check_at_least("slack", slack, 1e-6, "the ascent takes about 1 / slack steps")
+        checks.within("delta", delta, "(0, 1)")
+        checks.at_least("slack", slack, 1e-6, "the ascent takes about 1 / slack steps")
         features = fixed_features(problem)
         sd = largest_noise(problem)
         n_arms, d = features.shape

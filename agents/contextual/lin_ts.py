@@ -27,12 +27,12 @@ from __future__ import annotations
 import math
 from typing import Any
 
+from bandits import checks
 from bandits.numerics.kernels import inner_products, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, prior_of
 from ._ridge import Posterior
@@ -70,7 +70,7 @@ class LinTS(LinearPolicy):
         ridge: float | None = None,
         **shared: Any,
     ) -> None:
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         noise = NoiseLevel(problem, scale, streams.size)
         self.scale, ridge = prior_of(problem, noise, ridge)
         super().__init__(problem, streams, noise, ridge=ridge, **shared)

@@ -23,12 +23,12 @@ from __future__ import annotations
 
 import math
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from .._policy import Tie
 from ..stochastic._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
 from ._linear import LinearPolicy, parameter_length
@@ -62,8 +62,8 @@ class LinUCB(LinearPolicy):
         ridge: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
-        check_at_least("alpha", alpha, 0, "it scales the confidence widths")
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.at_least("alpha", alpha, 0, "it scales the confidence widths", optional=True)
         noise = None
         if alpha is None and problem.reward_range:
             noise = NoiseLevel(problem, None, streams.size)

@@ -23,13 +23,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import exp, inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._linear import LinearPolicy
 from ._ridge import FreshPosterior, Posterior
 
@@ -84,7 +84,7 @@ class LogisticThompson(LinearPolicy):
     bulk = ("act",)
 
     def __init__(self, problem: Problem, streams: Streams, *, v: float = 1.0, **shared: Any) -> None:
-        check_at_least("v", v, 0, "it widens the posterior")
+        checks.at_least("v", v, 0, "it widens the posterior")
         if v == 0 and self.regression is Posterior:
             self.regression = FreshPosterior
         super().__init__(problem, streams, **shared)

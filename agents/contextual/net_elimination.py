@@ -28,12 +28,12 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ._commit import QueryAndCommit, fixed_features, largest_noise
 
 __all__ = ["NetElimination", "ball_net"]
@@ -70,9 +70,9 @@ class NetElimination(QueryAndCommit):
     def __init__(
         self, problem: Problem, streams: Streams, *, sparsity: int = 1, epsilon: float = 0.1, delta: float = 0.05
     ) -> None:
-        check_within("epsilon", epsilon, "(0, 1]")
-        check_within("delta", delta, "(0, 1)")
-        check_at_least("sparsity", sparsity, 1)
+        checks.within("epsilon", epsilon, "(0, 1]")
+        checks.within("delta", delta, "(0, 1)")
+        checks.at_least("sparsity", sparsity, 1)
         features = fixed_features(problem)
         d = features.shape[1]
         if sparsity > d:

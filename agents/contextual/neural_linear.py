@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import known_context
+from .._requirements import known_context
 from ._linear import features_of_arms
 from ._trained import NeuralPolicy
 from .lin_ts import LinTS

@@ -28,12 +28,12 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from ..stochastic._rewards import NoiseLevel
 from ._linear import LinearPolicy, feature_length, parameter_length
 
@@ -68,7 +68,7 @@ class OFUL(LinearPolicy):
         feature_norm: float | None = None,
         **shared: Any,
     ) -> None:
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         if feature_norm is not None and radius != "closed":
             raise ValueError(f"feature_norm needs radius='closed', got radius='{radius}': remove feature_norm")
         noise = NoiseLevel(problem, scale, streams.size)

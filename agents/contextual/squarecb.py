@@ -30,12 +30,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within, known_horizon
+from .._requirements import known_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
 from ._linear import parameter_length
 from ._oracle import REFIT, OraclePolicy, refuse_with_oracle
@@ -100,9 +101,9 @@ class SquareCB(OraclePolicy):
         oracle: str | None = None,
         refit: float = REFIT,
     ) -> None:
-        check_at_least("gamma", gamma, 0, "with 0 play is uniform")
-        check_at_least("regression_regret", regression_regret, 0)
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.at_least("gamma", gamma, 0, "with 0 play is uniform", optional=True)
+        checks.at_least("regression_regret", regression_regret, 0, optional=True)
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         unknown = gamma is None and regression_regret is None
         noise = None
         if unknown:

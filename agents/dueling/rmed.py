@@ -21,12 +21,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._duels import Duellist, against, count_duel
 
 __all__ = ["RMED1"]
@@ -109,7 +109,7 @@ class RMED1(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.3) -> None:
-        check_at_least("c", c, 0, "0.3 is usual")
+        checks.at_least("c", c, 0, "0.3 is usual")
         super().__init__(problem, streams)
         shape = (self.n_options, streams.size)
         self.evidence = np.zeros(shape)

@@ -19,12 +19,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._duels import Duellist, upper
 
 __all__ = ["RUCB"]
@@ -85,7 +85,7 @@ class RUCB(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 0.51) -> None:
-        check_positive("alpha", alpha, "the proofs need more than 0.5")
+        checks.positive("alpha", alpha, "the proofs need more than 0.5")
         super().__init__(problem, streams)
         self.alpha = alpha
         self._stream = streams.agent

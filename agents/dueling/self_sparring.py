@@ -14,12 +14,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, lane_of
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._duels import Duellist
 
 __all__ = ["SelfSparring"]
@@ -54,7 +54,7 @@ class SelfSparring(Duellist):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 1.0) -> None:
-        check_positive("rate", rate, "1 is usual")
+        checks.positive("rate", rate, "1 is usual")
         super().__init__(problem, streams)
         self.won, self.lost = np.zeros((2, self.n_options, streams.size))
         self.rate = rate

@@ -26,12 +26,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ._tabular import find_state, states_of
 
 __all__ = ["PreferencePSRL"]
@@ -56,9 +56,9 @@ class PreferencePSRL:
     def __init__(
         self, problem: Problem, streams: Streams, *, epsilon: float = 0.0, first: int | None = None, share: float = 1.0
     ) -> None:
-        check_at_least("epsilon", epsilon, 0)
-        check_at_least("first", first, 0, "it is a number of episodes")
-        check_within("share", share, "[0, 1]", "it is a probability")
+        checks.at_least("epsilon", epsilon, 0)
+        checks.at_least("first", first, 0, "it is a number of episodes", optional=True)
+        checks.within("share", share, "[0, 1]", "it is a probability")
         if problem.episode is None or problem.n_options is None:
             raise UnsupportedProblem("needs preferences between episodes: use the environment preferred_episodes")
         pairs, rounds = states_of(problem)

@@ -16,11 +16,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._tabular import Planner, plan_ahead
 
 __all__ = ["PSRL"]
@@ -35,7 +35,7 @@ class PSRL(Planner):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, prior: float = 1.0) -> None:
-        check_at_least("prior", prior, 0.01)
+        checks.at_least("prior", prior, 0.01)
         super().__init__(problem, streams)
         self.prior = prior
         self._stream = streams.agent

@@ -24,12 +24,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from .._policy import ScorePolicy
 from ._tabular import find_state, states_of
 
@@ -67,8 +67,8 @@ class QLearning(ScorePolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1, epsilon: float = 0.0) -> None:
         n_states, episode = states_of(problem)
-        check_at_least("c", c, 0)
-        check_within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
+        checks.at_least("c", c, 0)
+        checks.within("epsilon", epsilon, "[0, 1]", "it is a share of the rounds")
         super().__init__(problem, streams)
         size = streams.size
         self.c = c

@@ -25,12 +25,12 @@ from typing import ClassVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ._tabular import Planner
 from .ucbvi_practical import PracticalUCBVI
 
@@ -92,8 +92,8 @@ class UCBVI(Planner):
     former_versions: ClassVar[dict[int, type]] = {1: PracticalUCBVI}
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 7.0, delta: float = 0.1) -> None:
-        check_at_least("c", c, 0)
-        check_within("delta", delta, "(0, 1)", "it is the probability that a value is too low")
+        checks.at_least("c", c, 0)
+        checks.within("delta", delta, "(0, 1)", "it is the probability that a value is too low")
         super().__init__(problem, streams)
         self.c = c
         self.delta = delta

@@ -19,12 +19,12 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._tabular import Planner, plan_ahead
 
 __all__ = ["PracticalUCBVI"]
@@ -40,7 +40,7 @@ class PracticalUCBVI(Planner):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1) -> None:
-        check_at_least("c", c, 0)
+        checks.at_least("c", c, 0)
         super().__init__(problem, streams)
         self.c = c
 

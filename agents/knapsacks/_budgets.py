@@ -17,7 +17,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.spending import best_plan
 
-from .._checks import known_horizon
+from .._requirements import known_horizon
 from ..stochastic._rewards import reward_interval
 
 __all__ = ["BudgetPolicy"]

@@ -24,12 +24,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import exponentials, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._budgets import BudgetPolicy
 
 __all__ = ["PrimalDualBwK"]
@@ -47,7 +47,7 @@ class PrimalDualBwK(BudgetPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.5) -> None:
-        check_positive("c", c, "with c <= 0 it never explores")
+        checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c = c
         least = self.left[:, :1].min()

@@ -17,11 +17,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._budgets import BudgetPolicy
 
 __all__ = ["UCBBwK"]
@@ -36,7 +36,7 @@ class UCBBwK(BudgetPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.5) -> None:
-        check_positive("c", c, "with c <= 0 it never explores")
+        checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c = c
 

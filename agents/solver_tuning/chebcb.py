@@ -51,8 +51,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import scalar_context
 from .._policy import ScorePolicy
+from .._requirements import scalar_context
 from ..adversarial._adversarial import draw
 from ..contextual.squarecb import inverse_gap_weights
 from ._least_squares import in_box, least_norm, residual_sum

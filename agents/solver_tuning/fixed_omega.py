@@ -9,12 +9,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
-
-from .._checks import check_within
 
 __all__ = ["FixedOmega"]
 
@@ -30,7 +29,7 @@ class FixedOmega:
     examples = ({"omega": 1.3},)
 
     def __init__(self, problem: Problem, streams: Streams, *, omega: float) -> None:
-        check_within("omega", omega, "[0, 2)", "no solver converges elsewhere")
+        checks.within("omega", omega, "[0, 2)", "no solver converges elsewhere")
         if problem.arm_values is None or problem.arm_values.ndim > 1:
             raise UnsupportedProblem("needs arms with one numeric value each: use the environment relaxation")
         distance = np.abs(problem.arm_values - omega)

@@ -29,13 +29,14 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, scalar_context
+from .._requirements import scalar_context
 from ..adversarial._adversarial import draw
 from ..adversarial.tsallis_inf import solve
 
@@ -133,7 +134,7 @@ class TsallisINFBinned:
     def __init__(
         self, problem: Problem, streams: Streams, *, bins: int = 5, newton: Literal["exact", "code"] = "exact"
     ) -> None:
-        check_at_least("bins", bins, 1)
+        checks.at_least("bins", bins, 1)
         if problem.reward_range is None:
             raise UnsupportedProblem(
                 "needs rewards in a known interval, got none: losses are measured from its upper end"

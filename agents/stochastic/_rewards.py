@@ -11,10 +11,9 @@ import warnings
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.protocol import BoolArray, FloatArray, Problem
-
-from .._checks import check_positive
 
 __all__ = [
     "NoiseLevel",
@@ -87,7 +86,7 @@ def reward_scale(problem: Problem, scale: float | None, agent: object = None) ->
 
     The last is a guess, of which the user of ``agent`` is warned.
     """
-    check_positive("scale", scale)
+    checks.positive("scale", scale, optional=True)
     if scale is not None:
         return np.full(problem.n_arms, float(scale))
     if problem.noise_sd is not None:
@@ -116,7 +115,7 @@ def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
 
 def twice_sub_gaussian(problem: Problem, scale: float | None) -> FloatArray:
     """Scale of each arm, shape (K,): as given, else twice the known noise level, else the interval's width."""
-    check_positive("scale", scale, "it is twice the rewards' sub-Gaussian constant")
+    checks.positive("scale", scale, "it is twice the rewards' sub-Gaussian constant", optional=True)
     return 2.0 * noise_scale(problem, None) if scale is None else np.full(problem.n_arms, float(scale))
 
 

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import known_horizon
+from .._requirements import known_horizon
 from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]

@@ -25,13 +25,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._index import IndexPolicy, Tie
 from ._kl import log_above
 from ._leader import Leaders, kernels_of, nothing_known
@@ -169,7 +169,7 @@ class BayesUCB(IndexPolicy):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        check_at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
+        checks.at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
         if c > 0 and problem.horizon is None:
             raise UnsupportedProblem(f"needs the horizon for c={c}, got none: use c=0")
         super().__init__(problem, streams, tie)

@@ -19,12 +19,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._index import IndexPolicy
 from ._rewards import noise_scale, warn_of_unknown_scale
 
@@ -51,7 +51,7 @@ class Softmax(IndexPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, temperature: float = _TEMPERATURE) -> None:
-        check_positive("temperature", temperature)
+        checks.positive("temperature", temperature)
         if temperature == _TEMPERATURE:
             warn_of_unknown_scale(problem, self, "pass another temperature=")
         super().__init__(problem, streams)

@@ -24,6 +24,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, kernel, log
@@ -31,7 +32,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from .._policy import ScorePolicy
 from ._rewards import reward_interval
 
@@ -92,8 +92,8 @@ class ConversionUCB(ScorePolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, mean_delay: float = 0.0, window: int | None = None
     ) -> None:
-        check_at_least("mean_delay", mean_delay, 0)
-        check_at_least("window", window, 0, "it counts rounds")
+        checks.at_least("mean_delay", mean_delay, 0)
+        checks.at_least("window", window, 0, "it counts rounds", optional=True)
         if reward_interval(problem) != (0.0, 1.0):
             raise UnsupportedProblem("needs rewards in [0, 1]: a conversion is a reward of 1")
         super().__init__(problem, streams)

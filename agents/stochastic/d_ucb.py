@@ -32,13 +32,14 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_positive, check_within, known_horizon
+from .._requirements import known_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import twice_sub_gaussian
 
@@ -115,7 +116,7 @@ class DUCB(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_positive("xi", xi, "0.6 is the usual choice")
+        checks.positive("xi", xi, "0.6 is the usual choice")
         super().__init__(problem, streams, tie)
         self.xi = xi
         self.scale = twice_sub_gaussian(problem, scale)
@@ -133,8 +134,8 @@ class DUCB(IndexPolicy):
 
 def discount_factor(problem: Problem, changes: int, gamma: float | None) -> float:
     """Gamma as given, else ``1 - sqrt(changes / T) / 4``, which must be positive."""
-    check_at_least("changes", changes, 1, "for a stationary problem, use ucb1 or thompson_beta")
-    check_within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4")
+    checks.at_least("changes", changes, 1, "for a stationary problem, use ucb1 or thompson_beta")
+    checks.within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4", optional=True)
     if gamma is not None:
         return gamma
     horizon = known_horizon(problem, "to choose the discount", "pass gamma=")

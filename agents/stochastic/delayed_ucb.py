@@ -25,13 +25,13 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_positive
 from ._index import IndexPolicy, Tie
 from ._rewards import reward_scale
 
@@ -63,7 +63,7 @@ class Outstanding:
     """
 
     def __init__(self, shape: tuple[int, ...], longest_delay: int | None) -> None:
-        check_at_least("longest_delay", longest_delay, 1, "it counts rounds; leave it out for no limit")
+        checks.at_least("longest_delay", longest_delay, 1, "it counts rounds; leave it out for no limit", optional=True)
         self.plays = zeros(shape)
         self.older = zeros(shape)
         self._longest = longest_delay
@@ -115,7 +115,7 @@ class DelayedUCB(IndexPolicy):
         tie: Tie = "first",
         longest_delay: int | None = None,
     ) -> None:
-        check_positive("c", c, "with c <= 0 UCB never explores")
+        checks.positive("c", c, "with c <= 0 UCB never explores")
         super().__init__(problem, streams, tie)
         self.c = c
         self.scale = reward_scale(problem, scale, self)

@@ -26,12 +26,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, lane_of, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, check_within
 from ._index import IndexPolicy, Tie
 
 __all__ = ["EpsilonGreedy"]
@@ -89,13 +89,13 @@ class EpsilonGreedy(IndexPolicy):
         initial: float | None = None,
         step_size: float | None = None,
     ) -> None:
-        check_within("epsilon", epsilon, "[0, 1]")
-        check_positive("c", c, "the regret bound needs more than 5")
+        checks.within("epsilon", epsilon, "[0, 1]")
+        checks.positive("c", c, "the regret bound needs more than 5")
         if decay and d is None:
             raise ValueError("decay=True needs d, got None: give a lower bound on the smallest gap, such as d=0.1")
-        check_positive("d", d, "it is a lower bound on the smallest gap")
+        checks.positive("d", d, "it is a lower bound on the smallest gap", optional=True)
         if step_size is not None:
-            check_within("step_size", step_size, "(0, 1]")
+            checks.within("step_size", step_size, "(0, 1]", optional=True)
         if initial is not None and not np.isfinite(initial):
             raise ValueError(f"initial must be finite, got {initial}: leave it out to try each arm first")
         super().__init__(problem, streams, tie)

@@ -20,12 +20,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_positive, known_horizon
+from .._requirements import known_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import warn_of_unknown_scale
 
@@ -64,8 +65,8 @@ class ETC(IndexPolicy):
         gap: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_at_least("m", m, 1, "every arm is explored at least once")
-        check_positive("gap", gap, "leave it out if it is unknown")
+        checks.at_least("m", m, 1, "every arm is explored at least once", optional=True)
+        checks.positive("gap", gap, "leave it out if it is unknown", optional=True)
         super().__init__(problem, streams, tie)
         if m is None:
             horizon = known_horizon(problem, "to choose m", "pass m=")

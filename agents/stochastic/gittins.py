@@ -23,12 +23,12 @@ from functools import lru_cache
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from ._index import CountingPolicy
 
 __all__ = ["Gittins"]
@@ -96,7 +96,7 @@ class Gittins(CountingPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, discount: float = 0.99, a: float = 1.0, b: float = 1.0
     ) -> None:
-        check_within("discount", discount, "[0.5, 0.999]")
+        checks.within("discount", discount, "[0.5, 0.999]")
         super().__init__(problem, streams, a, b)
         self._prior = (a, b)
         self._table = indices(a, b, discount)

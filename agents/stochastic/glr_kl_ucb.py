@@ -35,13 +35,13 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
 from ._leader import MARGIN, Known, Unnamed, forget, nothing_known, start_anew, top_two
@@ -226,8 +226,8 @@ class GLRKLUCB(IndexPolicy):
             raise UnsupportedProblem(
                 "needs the horizon for its default parameters, got none: pass delta= and exploration="
             )
-        check_at_least("changes", changes, 1, "for a stationary problem, use kl_ucb")
-        check_at_least("every", every, 1, "it counts rewards")
+        checks.at_least("changes", changes, 1, "for a stationary problem, use kl_ucb")
+        checks.at_least("every", every, 1, "it counts rewards")
         super().__init__(problem, streams, tie)
         n = problem.n_arms
         horizon = problem.horizon or 1
@@ -235,8 +235,8 @@ class GLRKLUCB(IndexPolicy):
         delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
         usual = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
         share = usual if exploration is None else exploration
-        check_within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
-        check_within("exploration", share, "[0, 1]", "it is a share of the rounds")
+        checks.within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
+        checks.within("exploration", share, "[0, 1]", "it is a share of the rounds")
         self._weights = _BUDGETS[budget]
         self.log_delta = math.log(delta)
         self.every = every

@@ -34,6 +34,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full
 from bandits.numerics.correlations import positions_in_a_row, root_of_correlations
@@ -42,7 +43,6 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_within
 from .._policy import ScorePolicy, Tie
 from ._rewards import NoiseLevel, noise_scale
 
@@ -235,8 +235,8 @@ class GPUCB(SmoothPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.45, delta: float = 0.1, **shared: Any
     ) -> None:
-        check_at_least("c", c, 0)
-        check_within("delta", delta, "(0, 1)", "it is a probability of failure")
+        checks.at_least("c", c, 0)
+        checks.within("delta", delta, "(0, 1)", "it is a probability of failure")
         super().__init__(problem, streams, **shared)
         self.c = c
         self.delta = delta

@@ -16,12 +16,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ..adversarial._adversarial import DrawnArm, exponential_weights
 
 __all__ = ["GradientBandit"]
@@ -56,7 +56,7 @@ class GradientBandit(DrawnArm):
     later_parameters = ("baseline",)
 
     def __init__(self, problem: Problem, streams: Streams, *, rate: float = 0.1, baseline: bool = True) -> None:
-        check_positive("rate", rate)
+        checks.positive("rate", rate)
         super().__init__(problem, streams)
         self.rate = rate
         self._centred = baseline

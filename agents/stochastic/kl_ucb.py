@@ -28,13 +28,13 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._families import family_indices, family_of
 from ._index import IndexPolicy, Tie
 from ._kl import log_above, negative_entropy
@@ -229,7 +229,7 @@ class KLUCB(IndexPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        check_at_least("c", c, 0, "0 is the usual choice")
+        checks.at_least("c", c, 0, "0 is the usual choice")
         super().__init__(problem, streams, tie)
         self.c = c
         self._family = family_of(problem)

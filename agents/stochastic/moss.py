@@ -20,13 +20,13 @@ from functools import partial
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import argmax, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._index import IndexPolicy, Tie, add_reward
 from ._rewards import twice_sub_gaussian
 
@@ -106,7 +106,7 @@ class MOSS(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_positive("alpha", alpha, "1.35 is the usual choice for the anytime version")
+        checks.positive("alpha", alpha, "1.35 is the usual choice for the anytime version")
         if not anytime and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none: pass anytime=True")
         super().__init__(problem, streams, tie)

@@ -33,12 +33,13 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from bandits import checks
 from bandits.numerics.kernels import HUGE, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_positive, known_horizon
+from .._requirements import known_horizon
 from ._formula import FormulaPolicy
 from ._index import Tie, add_reward
 from ._rewards import twice_sub_gaussian
@@ -111,9 +112,9 @@ class SWUCB(FormulaPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_at_least("window", window, 2, "leave it out for 2 sqrt(T log(T) / changes)")
-        check_at_least("changes", changes, 1, "for a stationary problem, use ucb1")
-        check_positive("xi", xi, "0.6 is the usual choice")
+        checks.at_least("window", window, 2, "leave it out for 2 sqrt(T log(T) / changes)", optional=True)
+        checks.at_least("changes", changes, 1, "for a stationary problem, use ucb1")
+        checks.positive("xi", xi, "0.6 is the usual choice")
         self.xi = xi
         self.scale = twice_sub_gaussian(problem, scale)
         self.window = window_length(problem, changes) if window is None else window

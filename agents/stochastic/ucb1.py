@@ -20,13 +20,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._index import IndexPolicy, Tie
 from ._rewards import reward_scale
 
@@ -134,7 +134,7 @@ class UCB1(IndexPolicy):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_positive("c", c, "with c <= 0 UCB1 never explores")
+        checks.positive("c", c, "with c <= 0 UCB1 never explores")
         super().__init__(problem, streams, tie)
         self.c = c
         self.scale = reward_scale(problem, scale, self)

@@ -17,11 +17,11 @@ References:
 
 from __future__ import annotations
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from .._policy import Tie
 from .ucb1 import UCB1
 
@@ -46,5 +46,5 @@ class UCBAlpha(UCB1):
         scale: float | None = None,
         tie: Tie = "first",
     ) -> None:
-        check_positive("alpha", alpha, "for rewards in [0, 1] take more than 1/2")
+        checks.positive("alpha", alpha, "for rewards in [0, 1] take more than 1/2")
         super().__init__(problem, streams, c=alpha, scale=scale, tie=tie)

@@ -17,12 +17,12 @@ from __future__ import annotations
 
 import math
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from .._policy import Tie
 from ._formula import FormulaPolicy
 from ._rewards import reward_interval
@@ -48,7 +48,7 @@ class UCBV(FormulaPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, zeta: float = 1.0, c: float = 1.0, tie: Tie = "first"
     ) -> None:
-        check_positive("zeta", zeta, "1 is the usual choice")
-        check_positive("c", c, "1 is the usual choice")
+        checks.positive("zeta", zeta, "1 is the usual choice")
+        checks.positive("c", c, "1 is the usual choice")
         low, high = reward_interval(problem)
         super().__init__(problem, streams, tie, {"zeta": zeta, "bias": 3.0 * c * (high - low) * zeta}, shift=low)

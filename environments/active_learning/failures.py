@@ -22,6 +22,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.applications.active_learning.guesses import Guesses, read_guesses
 from bandits.applications.active_learning.patterns import groups_of, links_between
 from bandits.io.tables.files import is_file, read_table
@@ -30,7 +31,6 @@ from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._checks import at_least
 from ._pools import digits, made
 
 __all__ = ["Failures"]
@@ -76,7 +76,7 @@ class Failures(FromTable):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        at_least("neighbours", neighbours, 1)
+        checks.at_least("neighbours", neighbours, 1)
         columns = {"label": label, "guess": guess, "right": right, "features": features}
         if is_file(data):
             names = None if features is None else tuple(features)

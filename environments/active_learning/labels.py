@@ -21,6 +21,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsEstimate, supports
 from bandits.io.tables.files import is_file, read_table
@@ -30,7 +31,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from .._checks import at_least
 
 __all__ = ["Labels"]
 
@@ -104,7 +104,7 @@ class Labels(FromTable):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        at_least("sd", sd, 0)
+        checks.at_least("sd", sd, 0)
         if is_file(data):
             names = None if features is None else tuple(features)
             items, self._labels, more = of_table(data, label, names, digest, decimal)

@@ -16,6 +16,7 @@ from typing import Any, ClassVar, TypeVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import BadParameter, PlayError
 from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
@@ -23,7 +24,6 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import at_least, matrix
 from .._reward_tables import checked_interval, reward_columns, reward_range
 
 __all__ = ["RewardSequence", "register_adversary"]
@@ -93,11 +93,11 @@ class RewardSequence(_Adversary):
         if data is not None and rewards is None:
             table, self.note = reward_columns(data, tuple(columns), digest, decimal)
         elif rewards is not None and data is None and not columns:
-            table = matrix("rewards", rewards, "round", "arm")
+            table = checks.matrix("rewards", rewards, "round", "arm")
         else:
             raise ValueError("give the table in one way: rewards=[[...], ...], or data= and its columns=")
         super().__init__(streams, table.shape[1], reward_range(table.min(), table.max(), interval), bernoulli)
-        table = np.tile(table, (at_least("repeat", repeat, 1), 1))
+        table = np.tile(table, (checks.at_least("repeat", repeat, 1), 1))
         self._table = table
         self.most_rounds = len(table)
         self._totals = np.cumsum(np.vstack([np.zeros(table.shape[1]), table]), axis=0)  # after 0, 1, ... rounds

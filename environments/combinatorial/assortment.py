@@ -16,12 +16,12 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.assortment import best_assortment
 
-from .._checks import within
 from ..stochastic._arms import instance
 from ..stochastic.bernoulli import PRIORS
 from ._places import Lists, at_places, prices_of
@@ -59,7 +59,7 @@ class Assortment(Lists):
             raise ValueError(
                 f"attraction must be from 0 to 1 (the no-purchase option has 1), got {[*(attraction or [])]}"
             )
-        within("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
+        checks.whole("n_places", n_places, 1, len(values), "a slate cannot repeat an article")
         worth = prices_of(prices, len(values), "article")
         self._attraction = np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
         self._prices = worth

@@ -16,12 +16,12 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray
 from bandits.registry import register_environment
 
-from .._checks import at_least
 from .ranking import Ranking
 
 __all__ = ["PersonalRanking"]
@@ -55,10 +55,10 @@ class PersonalRanking(Ranking):
         looks: Sequence[float] | None = None,
         stays: Sequence[float] | None = None,
     ) -> None:
-        at_least("n_features", n_features, 1)
+        checks.at_least("n_features", n_features, 1)
         if not 0 < most <= 1:
             raise ValueError(f"most must be a probability above 0, got {most}")
-        unknown = [0.0] * at_least("n_arms", n_arms, 1)  # until the first visitor comes
+        unknown = [0.0] * checks.at_least("n_arms", n_arms, 1)  # until the first visitor comes
         super().__init__(streams, clicks=clicks, n_places=n_places, attraction=unknown, looks=looks, stays=stays)
         self._parameter = most * streams.instance.uniforms(0, n_features)
         self._visitors = streams.context

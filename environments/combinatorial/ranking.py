@@ -21,13 +21,13 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from .._checks import within
 from ._places import Lists, at_places, bernoulli_means, information_terms, uniforms_of_places
 
 __all__ = ["Ranking"]
@@ -67,7 +67,7 @@ class Ranking(Lists):
         stays: Sequence[float] | None = None,
     ) -> None:
         self.means = bernoulli_means(streams, attraction, n_arms, prior, "attraction")
-        within("n_places", n_places, 1, len(self.means), "a slate cannot repeat an article")
+        checks.whole("n_places", n_places, 1, len(self.means), "a slate cannot repeat an article")
         for name, chances, kind in (("looks", looks, "anywhere"), ("stays", stays, "several")):
             if chances is not None and clicks != kind:
                 raise ValueError(

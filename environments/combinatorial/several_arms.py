@@ -13,13 +13,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.problem import lists_of
 from bandits.protocol import Bound, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
-from .._checks import within
 from ._places import Lists, at_places, bernoulli_means, multiple_plays_bound, uniforms_of_places
 
 __all__ = ["SeveralArms"]
@@ -66,7 +66,7 @@ class SeveralArms(Lists):
             places = allowed.shape[1]
         else:
             places = 0
-        within("n_places", places, 1, len(self.means), "a slate cannot repeat an arm")
+        checks.whole("n_places", places, 1, len(self.means), "a slate cannot repeat an arm")
         self.problem = Problem(n_arms=len(self.means), n_places=places, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
         self._most = at_places(self.means, self._best).sum(axis=0)

@@ -21,12 +21,12 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
 
-from .._checks import at_least, matrix
 from .linear import Law, Linear, longest, to_sphere
 
 __all__ = ["ChangingLinear"]
@@ -72,8 +72,8 @@ class ChangingLinear(Linear):
     ) -> None:
         if not starts or starts[0] != 1 or any(b <= a for a, b in pairwise(starts)):
             raise ValueError(f"starts must be increasing rounds, the first one 1, got {list(starts)}")
-        at_least("drift", drift, 0)
-        thetas = None if parameters is None else matrix("parameters", parameters)
+        checks.at_least("drift", drift, 0)
+        thetas = None if parameters is None else checks.matrix("parameters", parameters)
         if thetas is not None and len(thetas) != len(starts):
             raise ValueError(f"parameters must be {len(starts)} lists, one for each of starts, got {len(thetas)}")
         if thetas is not None and (shared or drift):

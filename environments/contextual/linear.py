@@ -28,13 +28,13 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inverse_root, kernel
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from .._checks import at_least, implied, matrix
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import noise_levels
 
@@ -142,17 +142,17 @@ class Linear(Arms):
         if isinstance(features, str):
             self._law = features
         else:
-            rows = matrix("features", features)
+            rows = checks.matrix("features", features)
         if shared and (rows is not None or fixed):
             raise ValueError(
                 "shared features are drawn in every round, so they cannot be given or fixed. Remove shared, or "
                 "features=[...] and fixed."
             )
         if rows is not None:
-            n_arms = implied("n_arms", n_arms, rows.shape[0], "features")
-            n_features = implied("n_features", n_features, rows.shape[1], "features")
-        n_arms = at_least("n_arms", n_arms, 1)
-        d = at_least("n_features", n_features, 1)
+            n_arms = checks.implied("n_arms", n_arms, rows.shape[0], "features")
+            n_features = checks.implied("n_features", n_features, rows.shape[1], "features")
+        n_arms = checks.at_least("n_arms", n_arms, 1)
+        d = checks.at_least("n_features", n_features, 1)
         self._shared = shared
         self._shape = (d, 1 if shared else n_arms, streams.size)
         self.theta, norm = _parameter(streams, parameter, n_arms, d, disjoint or shared, parameter_norm)
@@ -238,7 +238,7 @@ def _parameter(
     norm: float,
 ) -> tuple[FloatArray, float]:
     """Theta of every lane, shape (d, 1, B), or (d, K, B) with one per arm; and the length of the longest."""
-    at_least("parameter_norm", norm, 0)
+    checks.at_least("parameter_norm", norm, 0)
     if parameter is None:
         n = n_arms if disjoint else 1
         theta = streams.instance.normals(0, d * n).reshape(d, n, streams.size)
@@ -247,7 +247,7 @@ def _parameter(
     per_arm = len(parameter) > 0 and isinstance(parameter[0], Sequence)
     if disjoint and not per_arm:
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, one for each arm")
-    rows = matrix("parameter", parameter if per_arm else [parameter])  # type: ignore[arg-type, list-item]  # rows by the test above
+    rows = checks.matrix("parameter", parameter if per_arm else [parameter])  # type: ignore[arg-type, list-item]  # rows by the test above
     if per_arm and rows.shape != (n_arms, d):
         raise ValueError(f"parameter must be {n_arms} lists of {d} numbers, got {len(rows)} lists of {rows.shape[1]}")
     if not per_arm and rows.shape != (1, d):

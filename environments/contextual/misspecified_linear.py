@@ -28,12 +28,12 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
 from bandits.registry import register_environment
 
-from .._checks import at_least, matrix, within
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import noise_levels
 from .linear import longest, to_sphere
@@ -76,10 +76,10 @@ class MisspecifiedLinear(Arms):
         adversary: Literal["random", "hide_best", "least_squares"] = "random",
         sd: float | Sequence[float] = 0.0,
     ) -> None:
-        at_least("epsilon", epsilon, 0)
+        checks.at_least("epsilon", epsilon, 0)
         self.features = _features(streams.seed, features, n_arms, n_features)
         d, n_arms, _ = self.features.shape
-        within("sparsity", sparsity, 1, d, "that is the number of features")
+        checks.whole("sparsity", sparsity, 1, d, "that is the number of features")
         size = streams.size
         self.theta = _sparse_directions(streams, d, sparsity)
         self.linear = np.empty((n_arms, size))
@@ -111,12 +111,12 @@ def _features(
     if features is not None:
         if n_arms is not None or n_features is not None:
             raise ValueError("features already determines n_arms and n_features: leave n_arms and n_features out")
-        rows = matrix("features", features)
+        rows = checks.matrix("features", features)
         if longest(rows) > 1.0 + 1e-12:
             raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
         return np.ascontiguousarray(rows.T[:, :, None])
-    n_arms = at_least("n_arms", n_arms, 1)
-    n_features = at_least("n_features", n_features, 1)
+    n_arms = checks.at_least("n_arms", n_arms, 1)
+    n_features = checks.at_least("n_features", n_features, 1)
     drawn = Streams(seed, 1, NOBODY).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
     to_sphere(drawn, 1.0, np.empty(1))
     return drawn

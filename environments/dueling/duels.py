@@ -21,6 +21,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.io.tables.files import with_digest
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
@@ -28,7 +29,6 @@ from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.best_arm import information_needed
 
-from .._checks import at_least, matrix, vector
 from ..stochastic._arms import Arms
 from ._votes import ratings_of_votes
 
@@ -125,9 +125,9 @@ class Duels(Arms):
         if wins is not None:
             self.wins = _probabilities(wins)
         elif ratings is not None:
-            self.wins = wins_by_rating(vector("ratings", ratings, "option")[:, None])
+            self.wins = wins_by_rating(checks.vector("ratings", ratings, "option")[:, None])
         else:
-            self.wins = wins_by_rating(_drawn(streams, at_least("n_options", n_options, 1), spread))
+            self.wins = wins_by_rating(_drawn(streams, checks.at_least("n_options", n_options, 1), spread))
         k = len(self.wins)
         self.winner = condorcet_winner(self.wins)
         if (self.winner < 0).any():
@@ -163,7 +163,7 @@ def _drawn(streams: Streams, n_options: int, spread: float) -> FloatArray:
 
 
 def _probabilities(wins: Sequence[Sequence[float]]) -> FloatArray:
-    table = matrix("wins", wins, "option", "option")
+    table = checks.matrix("wins", wins, "option", "option")
     if table.shape[0] != table.shape[1]:
         raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")
     if not ((table >= 0) & (table <= 1)).all():

@@ -16,10 +16,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
-from .._checks import within
 from .mdp import MDP
 
 __all__ = ["DeepSea"]
@@ -37,7 +37,7 @@ class DeepSea(MDP):
     examples = ({"size": 3},)
 
     def __init__(self, streams: Streams, *, size: int = 10, shuffled: bool = True) -> None:
-        within("size", size, 2, 50)
+        checks.whole("size", size, 2, 50)
         cells = size * size
         right = np.ones(cells, dtype=np.int64)
         if shuffled:

@@ -21,6 +21,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import PlayError
 from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
@@ -30,7 +31,6 @@ from bandits.text.installing import import_of_extra
 from bandits.text.wording import shortened
 
 from .._base import BaseEnvironment
-from .._checks import at_least
 from ._transition_table import TransitionTable
 
 __all__ = ["FromGymnasium"]
@@ -77,7 +77,7 @@ class FromGymnasium(BaseEnvironment):
             episode = gymnasium.spec(first.unwrapped.spec.id).max_episode_steps
         if episode is None:
             raise ValueError("has no time limit: pass the number of rounds in an episode, such as episode=100")
-        self._episode = at_least("episode", episode, 1)
+        self._episode = checks.at_least("episode", episode, 1)
 
         self._table = None
         if (table := _table_of(gymnasium, [copy.env for copy in self._copies])) is not None:

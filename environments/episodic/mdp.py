@@ -15,13 +15,13 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import at_least
 
 __all__ = ["MDP", "best_values"]
 
@@ -82,7 +82,7 @@ class MDP(BaseEnvironment):
         episode: int = 10,
     ) -> None:
         moves, means = _checked(transitions, rewards)
-        at_least("episode", episode, 1)
+        checks.at_least("episode", episode, 1)
         n_states, n_arms = means.shape
         values = best_values(moves, means, episode)
         self._streams = streams

@@ -15,10 +15,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
-from .._checks import at_least
 from .mdp import MDP
 
 __all__ = ["RiverSwim", "river"]
@@ -51,5 +51,5 @@ class RiverSwim(MDP):
     examples = ({"n_states": 3, "episode": 5},)
 
     def __init__(self, streams: Streams, *, n_states: int = 6, episode: int = 20) -> None:
-        transitions, rewards = river(at_least("n_states", n_states, 3))
+        transitions, rewards = river(checks.at_least("n_states", n_states, 3))
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)

@@ -19,6 +19,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
@@ -26,7 +27,6 @@ from bandits.registry import register_environment
 from bandits.theory.spending import best_plan
 
 from .._base import BaseEnvironment
-from .._checks import at_least, vector
 from ..combinatorial._places import prices_of
 from ..stochastic.bernoulli import probabilities
 
@@ -71,7 +71,7 @@ class Budget(BaseEnvironment):
         if (means is None) == (n_arms is None) or (n_arms is not None and costs is not None):
             raise ValueError("Pass either means=[...], with optional costs, or n_arms=5 to draw both at random.")
         if means is None:
-            pays, spends = _drawn(streams, at_least("n_arms", n_arms, 1))
+            pays, spends = _drawn(streams, checks.at_least("n_arms", n_arms, 1))
         else:
             pays, spends = _declared(means, costs, len(budgets))
         if len(spends) != len(budgets):
@@ -122,7 +122,7 @@ def _declared(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """Probabilities that an arm pays, (K, 1), and that it spends a unit of each of n resources, (D, K, 1)."""
-    pays = probabilities(vector("means", means)[:, None])
+    pays = probabilities(checks.vector("means", means)[:, None])
     if costs is None:
         if n > 1:
             raise ValueError(

@@ -19,13 +19,13 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import at_least
 
 __all__ = ["BlackBox", "register_function"]
 
@@ -92,7 +92,7 @@ class Minimised(BaseEnvironment):
     examples: ClassVar[Sequence[Mapping[str, Any]]] = ({},)
 
     def __init__(self, streams: Streams, function: Function, sd: float) -> None:
-        at_least("sd", sd, 0)
+        checks.at_least("sd", sd, 0)
         self.leading_metric = "lowest" if function.best is None else "simple_regret"
         self._function = function
         self._sd = sd

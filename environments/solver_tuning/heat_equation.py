@@ -32,12 +32,12 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import within
 from ._heat import heat_costs
 from .relaxation import GRID, check_stopping
 
@@ -73,13 +73,13 @@ class HeatEquation(BaseEnvironment):
         tolerance: float = 1e-8,
         cap: int = 10_000,
     ) -> None:
-        within("points", points, 1, 1000, "a system has points^2 unknowns")
+        checks.whole("points", points, 1, 1000, "a system has points^2 unknowns")
         arms = np.asarray(omegas, dtype=np.float64)
         if arms.ndim != 1 or arms.size == 0 or not ((arms >= 0.0) & (arms < 2.0)).all():
             raise ValueError(f"omegas must be numbers in [0, 2), one for each arm and at least one, got {omegas!r}")
         if not 0.0 < dt < np.inf:
             raise ValueError(f"dt must be positive, got {dt:g}")
-        within("offset", offset, 0, 2**31)
+        checks.whole("offset", offset, 0, 2**31)
         check_stopping(tolerance, cap)
         self._parameters = (points, tuple(arms.tolist()), float(dt), float(tolerance), cap)
         self._first = streams.instance.integers(0, offset + 1)

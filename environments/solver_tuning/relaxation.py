@@ -33,6 +33,7 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller
 from bandits.numerics.streams import Streams
@@ -40,7 +41,6 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import at_least, vector, within
 from ._sor import SorBatch
 from ._sor_theory import best_omega, jacobi_radius, sor_radius
 
@@ -77,7 +77,7 @@ def check_stopping(tolerance: float, cap: int) -> None:
     """Refuse a tolerance or a cap with which no solver can stop."""
     if not 0.0 < tolerance < 1.0:
         raise ValueError(f"tolerance must lie in (0, 1), got {tolerance:g}")
-    within("cap", cap, 1, 10**9)
+    checks.whole("cap", cap, 1, 10**9)
 
 
 @register_environment("relaxation", source="Khodak, Chow, Balcan and Talwalkar (2024)")
@@ -114,13 +114,13 @@ class Relaxation(BaseEnvironment):
         tolerance: float = 1e-8,
         cap: int = 10_000,
     ) -> None:
-        within("points", points, 1, 200, "a system has points^2 unknowns")
-        arms = vector("omegas", omegas)
+        checks.whole("points", points, 1, 200, "a system has points^2 unknowns")
+        arms = checks.vector("omegas", omegas)
         for omega in arms:
             if not 0.0 < omega < 2.0:
                 raise ValueError(f"omega must lie in (0, 2), got {omega:g}: SOR diverges elsewhere")
         check_stopping(tolerance, cap)
-        at_least("spread", spread, 0)
+        checks.at_least("spread", spread, 0)
         least = 4.0 - 4.0 * float(np.cos(np.pi / (points + 1)))  # eigenvalue of A_0
         if not lowest + least > 1e-12:
             raise ValueError(

@@ -9,6 +9,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import BadParameter, did_you_mean
 from bandits.io.tables.files import with_digest
 from bandits.numerics.streams import Streams
@@ -18,7 +19,6 @@ from bandits.simulation.specs import Spec, environment
 from bandits.simulation.values import plain, read_call
 
 from .._base import BaseEnvironment
-from .._checks import vector
 from .._reward_tables import checked_interval, reward_columns, reward_range
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
@@ -150,7 +150,7 @@ def _named(
     interval: tuple[float, ...] | None,
 ) -> Distributions:
     """The arms of a family, from checked parameters."""
-    means = vector("means", listed)
+    means = checks.vector("means", listed)
     if family.endswith("gaussian"):
         low, high = checked_interval((0.0, 1.0) if interval is None else interval)
         sd = _between("sd", 1.0 if sd is None else sd, 1e-6 * (high - low), 1e6 * (high - low))

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -60,9 +59,9 @@ class AttentionRegression:
         checks.choice("data", data, (*_SLOPES, "diabetes"))
         checks.whole("examples", examples, 2, 299, "there are 299 training patients besides the query")
         checks.whole("d", d, 3, 100)
-        checks.not_negative("noise_std", noise_std, 1000)
-        checks.at_least("contexts", contexts, 1)
-        checks.at_least("steps", steps, 1)
+        checks.at_least("noise_std", noise_std, 0, most=1000)
+        checks.count("contexts", contexts, 1)
+        checks.count("steps", steps, 1)
         self.method = method
         self.data = data
         self.examples = examples

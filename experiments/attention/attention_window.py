@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -57,12 +56,12 @@ class AttentionWindow:
     ) -> None:
         checks.choice("method", method, ("learnt", "fixed"))
         for field, value in {"lipschitz": lipschitz, "noise_std": noise_std}.items():
-            checks.positive(field, value)
-            checks.not_negative(field, value, 1000)
-        checks.at_least("examples", examples, 2, "with one example the window has no effect")
+            checks.positive(field, value, most=checks.FLOAT32_MAX)
+            checks.at_least(field, value, 0, most=1000)
+        checks.count("examples", examples, 2, "with one example the window has no effect")
         checks.whole("d", d, 2, 100)
-        checks.at_least("contexts", contexts, 1)
-        checks.at_least("steps", steps, 1)
+        checks.count("contexts", contexts, 1)
+        checks.count("steps", steps, 1)
         self.method = method
         self.d = d
         self.contexts = contexts

@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
@@ -53,9 +52,9 @@ class DigitDDIM:
     ) -> None:
         checks.choice("network", network, list(_STEPS))
         checks.whole("steps", steps, 1, 1000)
-        checks.probability("eta", eta)
-        checks.probability("training", training)
-        checks.at_least("model_seed", model_seed, 0)
+        checks.within("eta", eta, "[0, 1]")
+        checks.within("training", training, "[0, 1]")
+        checks.count("model_seed", model_seed, 0)
         checks.choice("precision", precision, ("float64", "float32"))
         self.network = network
         self.steps = steps

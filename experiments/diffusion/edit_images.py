@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import at_least, choice, share
+from bandits import checks, register_trial
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
@@ -66,17 +65,17 @@ class EditMnist(Edit):
         precision: str = "float32",
     ) -> None:
         super().__init__(method, steps, options)
-        choice("part", part, tuple(_COUNTS))
-        choice("edit", edit, tuple(_COUNTS[part]))
+        checks.choice("part", part, tuple(_COUNTS))
+        checks.choice("edit", edit, tuple(_COUNTS[part]))
         if method == "null_text" and edit != "digit":
             raise ValueError(
                 f"null_text needs the class of the source image: edit must be 'digit' with it, got {edit!r}"
             )
         if method in ("copy", "nearest") and edit == "round trip":
             raise ValueError(f"{method} does no inversion: edit must be 'digit' or 'strokes' with it, got {edit!r}")
-        at_least("model_seed", model_seed, 0)
-        share("training", training, "the recipes' steps")
-        choice("precision", precision, ("float32", "float64"))
+        checks.count("model_seed", model_seed, 0)
+        checks.within("training", training, "(0, 1]", "it is a fraction of the recipes' steps")
+        checks.choice("precision", precision, ("float32", "float64"))
         self.edit = edit
         self.part = part
         self.model_seed = model_seed

@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import HUGE, choice, not_negative, text, whole
+from bandits import checks, register_trial
 
 from .editing_trials import TAKES, Edit
 from .photographs import MOST, ShowsPhotographs, picture
@@ -69,11 +68,11 @@ class EditPhotographs(ShowsPhotographs, Edit):
         super().__init__(method, steps, options)
         if method == "rf_inversion":
             self.options = {"grid": "official", **self.options}  # as the pipeline that its authors point to
-        whole("size", size, 0, MOST)
-        not_negative("guidance", guidance, HUGE)
-        choice("dtype", dtype, ("bfloat16", "float32", "float64"))
+        checks.whole("size", size, 0, MOST)
+        checks.at_least("guidance", guidance, 0, most=checks.HUGE)
+        checks.choice("dtype", dtype, ("bfloat16", "float32", "float64"))
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
-            text(name, value)
+            checks.text(name, value)
         if not model:
             raise ValueError("model is required: give the folder of a Flux or Stable Diffusion 3 pipeline with --model")
         self.prompt = prompt

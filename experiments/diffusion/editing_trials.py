@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from bandits.neural.checks import at_least, choice, not_negative, probability, share, whole
+from bandits import checks
 
 __all__ = ["TAKES", "Edit"]
 
@@ -41,8 +41,8 @@ class Edit:
     counts: ClassVar = ("nfe_forward", "nfe_backward")
 
     def __init__(self, method: str, steps: int, options: Mapping[str, Any] | None) -> None:
-        choice("method", method, self.methods)
-        whole("steps", steps, 2, 1000)
+        checks.choice("method", method, self.methods)
+        checks.whole("steps", steps, 2, 1000)
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'eta': 0.9}}, got {options!r}")
         self.method = method
@@ -65,12 +65,12 @@ class Edit:
 def _check_option(name: str, value: Any) -> None:
     """Refuse what the method would refuse, but before any model is trained for it."""
     if name in CHOICES:
-        choice(name, value, CHOICES[name])
+        checks.choice(name, value, CHOICES[name])
     elif name == "inner":
-        at_least(name, value, 1)
+        checks.count(name, value, 1)
     elif name in ("scale", "decay", "rate"):
-        not_negative(name, value, 100.0)
+        checks.at_least(name, value, 0, most=100.0)
     elif name in ("depth", "mix"):
-        share(name, value, "what there is")
+        checks.within(name, value, "(0, 1]", "it is a fraction of what there is")
     else:
-        probability(name, value)
+        checks.within(name, value, "[0, 1]")

@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
+from bandits import checks
 from bandits.errors import BadParameter
 from bandits.io.tables.files import is_file
-from bandits.neural import checks
 from bandits.neural.methods.diffusion.models.recipe_settings import IMAGES, SERIES, SETTINGS
 from bandits.neural.training.declared import Declared
 from bandits.registry import register_recipe
@@ -37,16 +37,16 @@ def _load(recipe: str) -> Any:
     return RECIPES[recipe]
 
 
-def _at_least(least: int) -> Callable[[str, Any], None]:
-    return lambda field, value: checks.at_least(field, value, least)
+def _at_least(least: int) -> Callable[[str, Any], object]:
+    return lambda field, value: checks.count(field, value, least)
 
 
-def _one_of(*known: str) -> Callable[[str, Any], None]:
+def _one_of(*known: str) -> Callable[[str, Any], object]:
     return lambda field, value: checks.choice(field, value, known)
 
 
 def _decay(field: str, value: Any) -> None:
-    checks.probability(field, value)
+    checks.within(field, value, "[0, 1]")
     if value == 1:
         raise BadParameter(
             f"{field} must be below 1, got {value!r}: the moving average would stay at the initial weights"
@@ -59,14 +59,14 @@ def _series(field: str, value: Any) -> None:
         checks.choice(field, value, SERIES)
 
 
-_CHECKS: Mapping[str, Callable[[str, Any], None]] = {
+_CHECKS: Mapping[str, Callable[[str, Any], object]] = {
     **{name: _at_least(1) for name in ("steps", "codec_steps", "batch", "latent", "width", "times", "patch", "seen")},
-    **dict.fromkeys(("blur", "l2", "beta"), checks.not_negative),
+    **dict.fromkeys(("blur", "l2", "beta"), partial(checks.at_least, least=0, most=checks.FLOAT32_MAX)),
     "depth": _at_least(0),
     "shift": _at_least(0),
     "classes": _at_least(0),
-    **dict.fromkeys(("unlabelled", "hidden", "rises", "falls"), checks.probability),
-    "rate": checks.positive,
+    **dict.fromkeys(("unlabelled", "hidden", "rises", "falls"), partial(checks.within, interval="[0, 1]")),
+    "rate": partial(checks.positive, most=checks.FLOAT32_MAX),
     "spread": checks.yes_or_no,
     "average": _decay,
     "schedule": _one_of("linear", "scaled_linear"),

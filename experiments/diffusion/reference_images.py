@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import choice, whole
+from bandits import checks, register_trial
 
 from .style_images import TAKES, StyleMnist
 
@@ -72,8 +71,8 @@ class ReferenceMnist(StyleMnist):
     ) -> None:
         shared: dict[str, Any] = {"steps": steps, "scale": scale, "part": part, "model_seed": model_seed}
         super().__init__(method=method, options=options, training=training, **shared)
-        choice("guided_by", guided_by, ("digit", "prompt"))
-        whole("longer", longer, 1, 100)
+        checks.choice("guided_by", guided_by, ("digit", "prompt"))
+        checks.whole("longer", longer, 1, 100)
         self.attention, self._steering = METHODS[method]
         self.guided_by = guided_by
         self.longer = longer

@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import HUGE, at_least, choice, not_negative, probability, whole, yes_or_no
+from bandits import checks, register_trial
 from bandits.neural.methods.diffusion.restorers import CLASSICAL, OPERATORS, OWN, OWN_OPERATORS, TAKES, options_of
 
 if TYPE_CHECKING:
@@ -60,10 +59,10 @@ class Restore:
     def __init__(
         self, method: str, operator: str, sigma_y: float, steps: int, options: Mapping[str, Any] | None
     ) -> None:
-        choice("method", method, (*self.methods, *(OWN if "dps" in self.methods else ())))
-        choice("operator", operator, (*OPERATORS, *OWN_OPERATORS))
-        not_negative("sigma_y", sigma_y, HUGE)
-        whole("steps", steps, 1, 1000)
+        checks.choice("method", method, (*self.methods, *(OWN if "dps" in self.methods else ())))
+        checks.choice("operator", operator, (*OPERATORS, *OWN_OPERATORS))
+        checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
+        checks.whole("steps", steps, 1, 1000)
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'omega': 1.0}}, got {options!r}")
         options = dict(options or {})
@@ -106,15 +105,15 @@ class Restore:
 def _check_option(method: str, name: str, value: Any) -> None:
     """Refuse what the method would refuse, but before any model is trained for it."""
     if name in CHOICES:
-        choice(name, value, CHOICES[name])
+        checks.choice(name, value, CHOICES[name])
     elif name in ("inner", "order"):
-        at_least(name, value, 1)
+        checks.count(name, value, 1)
     elif name in ("clip", "renoise_prediction", "paste", "as_measured"):
-        yes_or_no(name, value)
+        checks.yes_or_no(name, value)
     elif name in ("eta_d", "eta_b") or (method == "ddrm" and name == "eta"):
-        probability(name, value)
+        checks.within(name, value, "[0, 1]")
     else:
-        not_negative(name, value, HUGE)
+        checks.at_least(name, value, 0, most=checks.HUGE)
 
 
 @register_trial("restore_mixture", source="derived: the posterior is known in closed form")
@@ -151,7 +150,7 @@ class RestoreMixture(Restore):
             self.parameters.setdefault("clip", False)  # these images have no range
         if sigma_y == 0:
             raise ValueError("sigma_y must be positive: without noise the posterior has no density")
-        whole("chains", chains, 2, 10_000)
+        checks.whole("chains", chains, 2, 10_000)
         self.chains = chains
 
     def run(self, batch: Batch) -> None:

@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import at_least, choice, share
+from bandits import checks, register_trial
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.methods.diffusion.restorers import CLASSICAL, on_pixels
@@ -76,8 +75,8 @@ class RestoreImages(Restore):
         super().__init__(method, operator, sigma_y, steps, options)
         if part not in tuple(self.images.counts):
             raise ValueError(f"part must be 'test' or 'validation', got {part!r}")
-        at_least("model_seed", model_seed, 0)
-        share("training", training, "the recipes' steps")
+        checks.count("model_seed", model_seed, 0)
+        checks.within("training", training, "(0, 1]", "it is a fraction of the recipes' steps")
         self.part = part
         self.model_seed = model_seed
         self.training = training
@@ -230,5 +229,5 @@ class RestoreMnist(RestoreImages):
         precision: str = "float32",
     ) -> None:
         super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training)
-        choice("precision", precision, ("float32", "float64"))
+        checks.choice("precision", precision, ("float32", "float64"))
         self.precision = precision

@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import HUGE, at_least, choice, not_negative, positive, probability, share, whole
+from bandits import checks, register_trial
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 
@@ -75,12 +74,12 @@ class StyleMnist:
         model_seed: int = 0,
         training: float = 1.0,
     ) -> None:
-        choice("method", method, tuple(self.takes))
-        whole("steps", steps, 1, 1000)
-        not_negative("scale", scale, HUGE)
-        choice("part", part, tuple(_COUNTS))
-        at_least("model_seed", model_seed, 0)
-        share("training", training, "the recipes' steps")
+        checks.choice("method", method, tuple(self.takes))
+        checks.whole("steps", steps, 1, 1000)
+        checks.at_least("scale", scale, 0, most=checks.HUGE)
+        checks.choice("part", part, tuple(_COUNTS))
+        checks.count("model_seed", model_seed, 0)
+        checks.within("training", training, "(0, 1]", "it is a fraction of the recipes' steps")
         self.method = method
         self.steps = steps
         self.scale = scale
@@ -199,12 +198,12 @@ def checked_options(method: str, options: Mapping[str, Any] | None, takes: Seque
 def _check_option(name: str, value: Any) -> None:
     """Refuse what the method would refuse, but before any model is trained for it."""
     if name == "inner":
-        at_least(name, value, 1)
+        checks.count(name, value, 1)
     elif name == "rate":
-        positive(name, value)
+        checks.positive(name, value, most=checks.FLOAT32_MAX)
     elif name == "until":
-        probability(name, value)
+        checks.within(name, value, "[0, 1]")
     elif name == "optimiser":
-        choice(name, value, ("gd", "adam"))
+        checks.choice(name, value, ("gd", "adam"))
     else:
-        not_negative(name, value, HUGE)
+        checks.at_least(name, value, 0, most=checks.HUGE)

@@ -14,8 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
-from bandits.neural.checks import HUGE, choice, not_negative, text, whole
+from bandits import checks, register_trial
 
 from .photographs import MOST, ShowsPhotographs, picture
 from .reference_images import METHODS, ReferenceMnist
@@ -80,14 +79,14 @@ class StylePhotographs(ShowsPhotographs):
         decoder_steps: int = 10,
         dtype: str = "bfloat16",
     ) -> None:
-        choice("method", method, tuple(METHODS))
-        whole("steps", steps, 1, 1000)
-        whole("decoder_steps", decoder_steps, 1, 1000)
-        whole("size", size, 0, MOST)
-        not_negative("guidance", guidance, HUGE)
-        choice("dtype", dtype, ("bfloat16", "float32", "float64"))
+        checks.choice("method", method, tuple(METHODS))
+        checks.whole("steps", steps, 1, 1000)
+        checks.whole("decoder_steps", decoder_steps, 1, 1000)
+        checks.whole("size", size, 0, MOST)
+        checks.at_least("guidance", guidance, 0, most=checks.HUGE)
+        checks.choice("dtype", dtype, ("bfloat16", "float32", "float64"))
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
-            text(name, value)
+            checks.text(name, value)
         self.options = checked_options(method, options, ReferenceMnist.takes[method])
         if not model:
             raise ValueError("model is required: give the folder of a Stable Cascade pipeline with --model")

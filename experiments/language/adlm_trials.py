@@ -7,9 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -89,10 +88,10 @@ class LanguageModel:
         weights: str = "",
     ) -> None:
         checks.choice("method", method, METHODS)
-        checks.probability("gamma", gamma)
+        checks.within("gamma", gamma, "[0, 1]")
         checks.yes_or_no("released", released)
         checks.choice("anchors", anchors, _ANCHORS)
-        checks.at_least("most", most, 1)
+        checks.count("most", most, 1)
         checks.choice("data", data, _DATA)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
             checks.text(name, value)
@@ -113,10 +112,10 @@ class LanguageModel:
         if width % heads:
             raise ValueError(f"width must be a multiple of {heads}, got {width}: attention has {heads} heads")
         checks.whole("blocks", blocks, 2, 64, "a second network needs one of its own")
-        checks.at_least("steps", steps, 1)
-        checks.at_least("texts", texts, 1)
-        checks.positive("lr", lr)
-        checks.not_negative("lr", lr, checks.HUGE)
+        checks.count("steps", steps, 1)
+        checks.count("texts", texts, 1)
+        checks.positive("lr", lr, most=checks.FLOAT32_MAX)
+        checks.at_least("lr", lr, 0, most=checks.HUGE)
         self.released = released
         self.length = length
         self.heads = heads
@@ -231,7 +230,7 @@ class AnchoredTables:
 
     def __init__(self, *, context: str = "anchor", texts: int = 200) -> None:
         checks.choice("context", context, ("anchor", "all"))
-        checks.at_least("texts", texts, 1)
+        checks.count("texts", texts, 1)
         self.context = context
         self.texts = texts
 

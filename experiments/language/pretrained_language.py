@@ -7,9 +7,8 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import NeuralExperiment, register_experiment, register_trial, run_as_script, trial
+from bandits import NeuralExperiment, checks, register_experiment, register_trial, run_as_script, trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.errors import TokenError
 
 if TYPE_CHECKING:
@@ -45,7 +44,7 @@ class PretrainedLanguage:
     def __init__(self, *, model: str = "FOLDER", text: str = "", length: int = 500) -> None:
         checks.text("model", model)
         checks.text("text", text)
-        checks.at_least("length", length, 2)
+        checks.count("length", length, 2)
         self.model = model
         self.text = text
         self.length = length

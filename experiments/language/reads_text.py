@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural import checks
+from bandits.neural import tensor_checks
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -35,7 +36,7 @@ class ReadsText:
     def _read(self, length: int, text: str, text_digest: str, model: str, weights: str, rank: int) -> None:
         """Take note of what to read, and with what."""
         checks.whole("length", length, 4, 512)
-        checks.at_least("rank", rank, 1)
+        checks.count("rank", rank, 1)
         for name, value in {"text": text, "text_digest": text_digest, "model": model, "weights": weights}.items():
             checks.text(name, value)
         self.length = length
@@ -67,7 +68,7 @@ class ReadsText:
             check_model(self.model, self.weights)
         if self.text and self._digest(self.text) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
-        checks.rank(self.rank, width := self._width(), width)
+        tensor_checks.rank(self.rank, width := self._width(), width)
         if self.text or self.model:
             self._passages(self._tokenizer())
 

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
+from bandits.neural import tensor_checks
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -61,10 +61,10 @@ class MetaLoraDigits:
     ) -> None:
         checks.choice("method", method, METHODS)
         checks.choice("suite", suite, ("conflicting", "pairs"))
-        checks.rank(rank, 64, 2)
+        tensor_checks.rank(rank, 64, 2)
         checks.whole("tasks", tasks, 1, 252, "there are 252 ways to choose five of ten classes")
         for field, count in {"epochs": epochs, "outer": outer, "steps": steps}.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         if isinstance(shots, str) or not isinstance(shots, Sequence) or not shots:
             raise BadParameter(f"shots must list the numbers of samples of a new task, got {shots!r}")
         for n in shots:

@@ -6,8 +6,8 @@ import warnings
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
+from bandits.neural import tensor_checks
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -61,15 +61,15 @@ class MetaLoraLinear:
         steps: int = 3000,
     ) -> None:
         checks.choice("method", method, METHODS)
-        checks.at_least("d", d, 1)
-        checks.at_least("tasks", tasks, 1, "retraining needs a task")
-        checks.rank(k, d, d, field="k")
-        checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
-        checks.at_least("samples", samples, d, "least squares needs d samples")
-        checks.at_least("new_samples", new_samples, d, "least squares needs d samples")
-        checks.not_negative("noise_std", noise_std, checks.HUGE)
+        checks.count("d", d, 1)
+        checks.count("tasks", tasks, 1, "retraining needs a task")
+        tensor_checks.rank(k, d, d, field="k")
+        tensor_checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
+        checks.count("samples", samples, d, "least squares needs d samples")
+        checks.count("new_samples", new_samples, d, "least squares needs d samples")
+        checks.at_least("noise_std", noise_std, 0, most=checks.HUGE)
         for field, count in {"outer": outer, "restarts": restarts, "steps": steps}.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         self.method = method
         self.d = d
         self.k = k

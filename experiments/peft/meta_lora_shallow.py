@@ -5,8 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
+from bandits.neural import tensor_checks
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -51,13 +51,13 @@ class MetaLoraShallow:
         steps: int = 15_000,
     ) -> None:
         checks.choice("method", method, METHODS)
-        checks.at_least("d", d, 1)
-        checks.rank(k, d, d, field="k")
+        checks.count("d", d, 1)
+        tensor_checks.rank(k, d, d, field="k")
         counts = {"tasks": tasks, "samples": samples, "new_samples": new_samples, "epochs": epochs, "steps": steps}
         for field, count in counts.items():
-            checks.at_least(field, count, 1)
-        checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
-        checks.not_negative("noise_std", noise_std, checks.HUGE)
+            checks.count(field, count, 1)
+        tensor_checks.rank((3 if tasks == 2 else 1) * k, d, d, field="the rank of the new task's adapter")
+        checks.at_least("noise_std", noise_std, 0, most=checks.HUGE)
         self.method = method
         self.d = d
         self.k = k

@@ -7,9 +7,8 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 
 from ..language.reads_text import ReadsText
 
@@ -108,16 +107,16 @@ class MetaLoraText(ReadsText):
         checks.choice("method", method, tuple(METHODS))
         counts = {"readers": readers, "retraining": retraining, "new": new, "marked": marked, "steps": steps}
         for field, count in counts.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         for field, listed in {"retraining_rates": retraining_rates, "rates": rates}.items():
             if isinstance(listed, str) or not isinstance(listed, Sequence) or not listed:
                 raise BadParameter(f"{field} must list learning rates, got {listed!r:.60}")
             for rate in listed:
-                checks.positive(field, rate)
-                checks.probability(field, rate)
+                checks.positive(field, rate, most=checks.FLOAT32_MAX)
+                checks.within(field, rate, "[0, 1]")
         if head_rate is not None:
-            checks.positive("head_rate", head_rate)
-            checks.probability("head_rate", head_rate)
+            checks.positive("head_rate", head_rate, most=checks.FLOAT32_MAX)
+            checks.within("head_rate", head_rate, "[0, 1]")
         checks.yes_or_no("tune", tune)
         if not tune and len(rates) * len(retraining_rates) > 1:
             raise BadParameter(

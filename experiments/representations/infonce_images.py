@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -56,13 +55,13 @@ class InfoNCEImages:
     ) -> None:
         checks.choice("method", method, METHODS)
         checks.choice("data", data, ("digits", "mnist"))
-        checks.not_negative("strength", strength, 3)
+        checks.at_least("strength", strength, 0, most=3)
         checks.whole("size", size, 1, 64, "the smallest images have 64 pixels")
-        checks.at_least("width", width, 1)
+        checks.count("width", width, 1)
         checks.whole("pairs", pairs, 2, 1797, "the smallest set has 1797 images")
-        checks.positive("beta", beta)
-        checks.not_negative("beta", beta, checks.HUGE)
-        checks.at_least("steps", steps, 1)
+        checks.positive("beta", beta, most=checks.FLOAT32_MAX)
+        checks.at_least("beta", beta, 0, most=checks.HUGE)
+        checks.count("steps", steps, 1)
         self.method = method
         self.data = data
         self.strength = strength

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
@@ -53,16 +52,16 @@ class InfoNCEQuadrants:
         steps: int = 400,
     ) -> None:
         checks.choice("method", method, ("infonce", "untrained"))
-        checks.not_negative("radius", radius, checks.HUGE)
-        checks.not_negative("frequency", frequency, checks.HUGE)
+        checks.at_least("radius", radius, 0, most=checks.HUGE)
+        checks.at_least("frequency", frequency, 0, most=checks.HUGE)
         if isinstance(widths, str) or not isinstance(widths, Sequence):
             raise BadParameter(f"widths must list the hidden layers, got {widths!r:.60}")
         for width in widths:
-            checks.at_least("widths", width, 1)
-        checks.at_least("points", points, 1, "a cluster without points cannot be kept")
-        checks.positive("beta", beta)
-        checks.not_negative("beta", beta, checks.HUGE)
-        checks.at_least("steps", steps, 1)
+            checks.count("widths", width, 1)
+        checks.count("points", points, 1, "a cluster without points cannot be kept")
+        checks.positive("beta", beta, most=checks.FLOAT32_MAX)
+        checks.at_least("beta", beta, 0, most=checks.HUGE)
+        checks.count("steps", steps, 1)
         self.method = method
         self.radius = radius
         self.frequency = frequency

@@ -6,9 +6,8 @@ from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -59,9 +58,9 @@ class MultitaskDigits:
         checks.whole("unseen", unseen, 0, 8, "old tasks tell at least two digits apart")
         if unseen == 1:
             raise BadParameter("unseen must be 0 or at least 2, got 1: a task needs two classes")
-        checks.at_least("tasks", tasks, 1)
-        checks.at_least("samples", samples, 1)
-        checks.at_least("neurons", neurons, 1)
+        checks.count("tasks", tasks, 1)
+        checks.count("samples", samples, 1)
+        checks.count("neurons", neurons, 1)
         self.method = method
         self.labelled = labelled
         self.unseen = unseen

@@ -6,8 +6,7 @@ from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -55,10 +54,10 @@ class MultitaskDirections:
         labelled: int = 200,
     ) -> None:
         checks.choice("method", method, METHODS)
-        checks.at_least("dimension", dimension, 4, "three directions matter, others do not")
+        checks.count("dimension", dimension, 4, "three directions matter, others do not")
         for field, count in {"tasks": tasks, "samples": samples, "labelled": labelled}.items():
-            checks.at_least(field, count, 1)
-        checks.at_least("neurons", neurons, 3, "there are three directions to find")
+            checks.count(field, count, 1)
+        checks.count("neurons", neurons, 3, "there are three directions to find")
         self.method = method
         self.dimension = dimension
         self.tasks = tasks

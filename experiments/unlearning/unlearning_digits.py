@@ -7,9 +7,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method
 
 if TYPE_CHECKING:
@@ -48,7 +47,7 @@ class _OnDigits(ABC):
     ) -> None:
         self.method = Method(method, (*CLASSIFICATION, "oracle"), options, study)
         for field, count in {"steps": steps, "width": width, "training": training}.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         checks.whole("at_hand", at_hand, 1, _LEARNT, f"there are {_LEARNT} images to keep")
         checks.text("images", images)
         checks.text("images_digest", images_digest)

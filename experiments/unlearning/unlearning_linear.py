@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.methods.unlearning.methods import REGRESSION, Method
 
 if TYPE_CHECKING:
@@ -55,8 +54,8 @@ class UnlearningLinear:
             raise BadParameter("retrain takes no options in this trial: it uses a step size that converges")
         self.method = Method(method, REGRESSION, options, "unlearning_linear")
         for field, count in {"training": training, "steps": steps, "kept": kept, "forgotten": forgotten}.items():
-            checks.at_least(field, count, 1)
-        checks.at_least("dimension", dimension, kept + forgotten, "the model must be able to fit all samples")
+            checks.count(field, count, 1)
+        checks.count("dimension", dimension, kept + forgotten, "the model must be able to fit all samples")
         self.training = training
         self.steps = steps
         self.dimension = dimension

@@ -6,8 +6,7 @@ import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, ClassVar
 
-from bandits import register_trial
-from bandits.neural import checks
+from bandits import checks, register_trial
 from bandits.neural.methods.unlearning.methods import REGRESSION, Method
 
 if TYPE_CHECKING:
@@ -53,7 +52,7 @@ class UnlearningPoison:
     ) -> None:
         self.method = Method(method, (*REGRESSION, "oracle", "zero"), options, "unlearning_poison")
         for field, count in {"steps": steps, "width": width, "training": training}.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         self.steps = steps
         self.width = width
         self.training = training

@@ -6,9 +6,8 @@ import math
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits import register_trial
+from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method, candidates
 
@@ -79,10 +78,10 @@ class UnlearningText(ReadsText):
         checks.choice("method", method, (*CLASSIFICATION, *_CONTROLS))
         counts = {"steps": steps, "kept": kept, "forgotten": forgotten, "training": training}
         for field, count in counts.items():
-            checks.at_least(field, count, 1)
+            checks.count(field, count, 1)
         checks.whole("tries", tries, 1, 12)
-        checks.positive("lr", lr)
-        checks.not_negative("lr", lr, checks.HUGE)
+        checks.positive("lr", lr, most=checks.FLOAT32_MAX)
+        checks.at_least("lr", lr, 0, most=checks.HUGE)
         self._read(length, text, text_digest, model, weights, rank)
         self.method = method
         self.steps = steps

@@ -129,11 +129,11 @@ def test_play_by_the_context_is_between_the_best_fixed_omega_and_hindsight():
         ({"omegas": [0.0]}, "omega must lie in"),
         ({"omegas": []}, "omegas is empty"),
         ({"points": 15}, "lowest: the shift -0.15 makes the 15 x 15 system singular or indefinite"),
-        ({"points": 0}, "points must lie in 1..200"),
+        ({"points": 0}, "points must be a whole number from 1 to 200"),
         ({"spread": -1.0}, "spread must be at least 0"),
         ({"interval": [0.0, 1.0]}, r"interval must be \[low, high\] and contain the shifts"),
         ({"tolerance": 1.0}, "tolerance must lie in"),
-        ({"cap": 0}, "cap must lie in"),
+        ({"cap": 0}, "cap must be a whole number from 1"),
         ({"variance": "middling"}, "variance must be"),
     ],
 )

@@ -251,7 +251,7 @@ def test_digits_have_as_many_samples_as_the_trial_says():
         ("meta_lora", "meta_lora_digits.shots=[100000]", "shots .*1 to 1,200, got 100000"),
         ("cps", "constrained_series.samples=1000", "samples .*2 to 70, got 1000"),
         ("cps", "constrained_series.many=perhaps", "many .*'perhaps'"),
-        ("gaussian_ddim", "gaussian_ddim.sd=1e400", "sd .*above 0, got inf"),
+        ("gaussian_ddim", "gaussian_ddim.sd=1e400", "sd .*positive and finite, got inf"),
     ],
 )
 def test_the_command_line_says_so_in_a_line(bandits, tmp_path, experiment, assignment, says):

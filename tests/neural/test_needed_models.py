@@ -104,7 +104,7 @@ register_experiment(NeuralExperiment(name="poor", trials=both, replications=2))
         ('[Training("ae16", 0, {"steps": 0})]', "'steps'.*'ae16' must be a whole number of at le"),
         (
             '[Training("ae16", 0, {"rate": "fast"})]',
-            "'rate'.*'ae16' .*above 0, got",
+            "'rate'.*'ae16' .*positive and finite, got",
         ),
         (
             '[Training("pix_eps", 0, {"schedule": "cosine"})]',

@@ -31,7 +31,7 @@ def run(trial, replications):
         ({"options": {"eta": 1.5}}, r"eta must lie in \[0, 1\], got 1.5"),
         ({"options": {"start": 0.5, "stop": 0.2}}, "stop must be at least start"),
         ({"options": {"sampler": "euler"}}, "sampler .*ode, sde, official_sde, got 'euler'"),
-        ({"method": "ode_inversion", "options": {"depth": 0}}, r"depth must be a fraction of .* in \(0, 1\], got 0"),
+        ({"method": "ode_inversion", "options": {"depth": 0}}, r"depth must lie in \(0, 1\], got 0: it is a fraction"),
         ({"method": "null_text", "edit": "strokes"}, "null_text .*class of the source image"),
         ({"edit": "hat"}, "edit .*digit, strokes, round trip, got 'hat'"),
     ],

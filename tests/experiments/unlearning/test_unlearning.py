@@ -166,7 +166,7 @@ def test_a_method_has_its_plan_whatever_the_number_of_steps(steps, last, before)
         ("minnorm_og", {"g": 1.5}, "g must lie in"),
         ("minnorm_og", {"every": 0}, "every .*least 1"),
         ("minnorm_og", {"samples": 2.5}, "samples .*least 1"),
-        ("npo", {"beta": 0}, "beta .*above 0"),
+        ("npo", {"beta": 0}, "beta .*positive and finite"),
         ("ridge", {"decay": 2.0}, "decay must be a fraction"),
     ],
 )

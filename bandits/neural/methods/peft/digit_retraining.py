@@ -21,7 +21,8 @@ from torch import Tensor, nn
 from torch.func import vmap
 from torch.optim import SGD, Adam
 
-from bandits.neural import checks
+from bandits import checks
+from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend, stages
 
@@ -42,7 +43,7 @@ def digit_networks(noise: Noise, width: int = 64) -> Networks:
 def standard_retraining(base: Networks, tasks: TaskSet, *, epochs: int = 400, lr: float = 1e-3) -> Networks:
     """Fit one network to all tasks: min over W of sum_t L_t(W)."""
     _check(tasks, lr=lr)
-    checks.at_least("epochs", epochs, 1)
+    checks.count("epochs", epochs, 1)
     nets = base.copy()
     descend(lambda: _losses(nets, tasks), Adam(nets.parameters(), lr=lr), epochs)
     return nets
@@ -56,7 +57,7 @@ def lora_ml(
     The adapters are thrown away.
     """
     _check(tasks, lr=lr)
-    checks.at_least("epochs", epochs, 1)
+    checks.count("epochs", epochs, 1)
     nets = base.copy()
     adapters = Adapters(nets, noise, tasks=tasks.labels.shape[1], rank=rank)
     optimiser = Adam([*nets.parameters(), *adapters.parameters()], lr=lr)
@@ -67,7 +68,7 @@ def lora_ml(
 def last_layer_ml(base: Networks, tasks: TaskSet, noise: Noise, *, epochs: int = 400, lr: float = 1e-3) -> Networks:
     """Fit the network with a last layer per task instead of an adapter; the base gets a fresh last layer at the end."""
     _check(tasks, lr=lr)
-    checks.at_least("epochs", epochs, 1)
+    checks.count("epochs", epochs, 1)
     nets = base.copy()
     last = list(nets.weights)[-2:]
     heads = _copies({name: nets.weights.pop(name) for name in last}, tasks.labels.shape[1])
@@ -97,8 +98,8 @@ def reptile(
         inner_lr: Learning rate of SGD; with 0.01, the paper's, Reptile does worse on these tasks.
     """
     _check(tasks, outer_lr=outer_lr, inner_lr=inner_lr)
-    checks.at_least("outer", outer, 1)
-    checks.at_least("inner", inner, 1)
+    checks.count("outer", outer, 1)
+    checks.count("inner", inner, 1)
     nets = base.copy()
     optimiser = Adam(nets.parameters(), lr=outer_lr)
     for _ in range(outer):
@@ -154,7 +155,7 @@ class Adapters:
         self._up = {}
         self._down = {}
         for name, W in self._matrices.items():
-            checks.rank(rank, W.shape[2], W.shape[1])
+            tensor_checks.rank(rank, W.shape[2], W.shape[1])
             down = (2 * noise.uniform(tasks, rank, W.shape[2]) - 1) / W.shape[2] ** 0.5
             self._down[name] = down.requires_grad_()
             self._up[name] = down.new_zeros(len(W), tasks, W.shape[1], rank).requires_grad_()
@@ -211,9 +212,9 @@ def _copies(weights: Weights, tasks: int) -> dict[str, Tensor]:
 
 
 def _check(tasks: TaskSet, **learning_rates: float) -> None:
-    checks.at_least("tasks", tasks.labels.shape[1], 1, "the list of tasks is empty")
-    checks.same_batch(x=tasks.x, labels=tasks.labels, weight=tasks.weight)
-    checks.finite("x", tasks.x)
-    checks.at_least("samples", int(tasks.weight.sum(-1).min()), 1, "a task without samples cannot be learnt")
+    checks.count("tasks", tasks.labels.shape[1], 1, "the list of tasks is empty")
+    tensor_checks.same_batch(x=tasks.x, labels=tasks.labels, weight=tasks.weight)
+    tensor_checks.finite("x", tasks.x)
+    checks.count("samples", int(tasks.weight.sum(-1).min()), 1, "a task without samples cannot be learnt")
     for field, lr in learning_rates.items():
-        checks.positive(field, lr)
+        checks.positive(field, lr, most=checks.FLOAT32_MAX)

@@ -17,8 +17,8 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.noise import Noise
 
 from ..diffusion.models.data import small_digits
@@ -52,8 +52,8 @@ class Suite:
 
 def conflicting(noise: Noise, *, tasks: int = 10, new_tasks: int = 3) -> Suite:
     """Draw the split of the images and, for every task, its five of the ten classes."""
-    checks.at_least("tasks", tasks, 1, "retraining needs a task")
-    checks.at_least("new_tasks", new_tasks, 1)
+    checks.count("tasks", tasks, 1, "retraining needs a task")
+    checks.count("new_tasks", new_tasks, 1)
     x, digit = _shuffled(noise)
     member = torch.stack([noise.permutation(10) < 5 for _ in range(tasks + new_tasks)], 1)  # (B, T, class)
     labels = member.gather(2, digit[:, None].expand(-1, tasks + new_tasks, -1)).long()
@@ -87,7 +87,7 @@ def few_shot(noise: Noise, tasks: TaskSet, n: int) -> TaskSet:
     Raises:
         BadParameter: A task has fewer.
     """
-    checks.at_least("n", n, 1, "a task without samples cannot be learnt")
+    checks.count("n", n, 1, "a task without samples cannot be learnt")
     B, T, N = tasks.labels.shape
     least = int(tasks.weight.sum(-1).min())
     if n > least:

@@ -19,8 +19,9 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural import checks
+from bandits.neural import tensor_checks
 from bandits.neural.errors import NumericalError
 from bandits.neural.noise import Noise
 
@@ -95,7 +96,7 @@ def lora_ml(
     """
     _check_retraining(data, noise, k, inner_lr, outer_lr, init)
     for field, count in {"outer": outer, "inner": inner, "restarts": restarts}.items():
-        checks.at_least(field, count, 1)
+        checks.count(field, count, 1)
     B, T, d, _ = data.C.shape
     for remark in remarks(d=d, k=k, tasks=T):
         warnings.warn(remark, stacklevel=2)
@@ -153,12 +154,12 @@ def fine_tune(
         A + U V^T, (B, d, d), at the end, and after each number of steps in ``record``.
     """
     d = A.shape[-1]
-    checks.same_batch(A=A, S=data.S, C=data.C)
-    checks.rank(rank, d, d)
-    checks.positive("lr", lr)
-    checks.positive("init", init)
-    checks.at_least("steps", steps, 1)
-    checks.finite("A", A)
+    tensor_checks.same_batch(A=A, S=data.S, C=data.C)
+    tensor_checks.rank(rank, d, d)
+    checks.positive("lr", lr, most=checks.FLOAT32_MAX)
+    checks.positive("init", init, most=checks.FLOAT32_MAX)
+    checks.count("steps", steps, 1)
+    tensor_checks.finite("A", A)
     U = init * noise.normal(d, rank)
     V = init * noise.normal(d, rank)
     path = {0: A + U @ V.mT} if 0 in record else {}
@@ -184,12 +185,12 @@ def _right_solve(C: Tensor, S: Tensor) -> Tensor:
 
 def _check_retraining(data: Statistics, noise: Noise, k: int, inner_lr: float, outer_lr: float, init: float) -> None:
     d = data.C.shape[-1]
-    checks.at_least("tasks", data.C.shape[1], 1, "retraining needs a task")
-    checks.rank(k, d, d, field="k")
+    checks.count("tasks", data.C.shape[1], 1, "retraining needs a task")
+    tensor_checks.rank(k, d, d, field="k")
     for field, value in {"inner_lr": inner_lr, "outer_lr": outer_lr, "init": init}.items():
-        checks.positive(field, value)
-    checks.finite("S", data.S)
-    checks.finite("C", data.C)
+        checks.positive(field, value, most=checks.FLOAT32_MAX)
+    tensor_checks.finite("S", data.S)
+    tensor_checks.finite("C", data.C)
     if len(noise) != data.C.shape[0]:
         raise BadParameter(f"noise is for {len(noise)} replications, the data for {data.C.shape[0]}")
 

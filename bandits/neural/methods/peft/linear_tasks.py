@@ -16,7 +16,8 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
-from bandits.neural import checks
+from bandits import checks
+from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
 
 _BLOCK = 1000  # samples drawn at once
@@ -63,9 +64,9 @@ def draw_tasks(noise: Noise, *, d: int = 10, k: int = 1, tasks: int = 3) -> Line
         k: Rank of each task's own part.
         tasks: Number of tasks T.
     """
-    checks.at_least("tasks", tasks, 1, "retraining needs a task")
-    checks.at_least("d", d, 1)
-    checks.rank(k, d, d, field="k")
+    checks.count("tasks", tasks, 1, "retraining needs a task")
+    checks.count("d", d, 1)
+    tensor_checks.rank(k, d, d, field="k")
     G = noise.normal(d, d)
     U = noise.normal(tasks + 1, d, k)
     return LinearTasks((G + G.mT) / 2, U)
@@ -73,9 +74,9 @@ def draw_tasks(noise: Noise, *, d: int = 10, k: int = 1, tasks: int = 3) -> Line
 
 def observe(noise: Noise, targets: Tensor, *, samples: int, noise_std: float = 0.1) -> Statistics:
     """Draw ``samples`` pairs (x, y) of every task with matrix ``targets`` (B, ..., d, d), and keep their statistics."""
-    checks.at_least("samples", samples, 1, "a task without samples cannot be learnt")
-    checks.not_negative("noise_std", noise_std)
-    checks.finite("targets", targets)
+    checks.count("samples", samples, 1, "a task without samples cannot be learnt")
+    checks.at_least("noise_std", noise_std, 0, most=checks.FLOAT32_MAX)
+    tensor_checks.finite("targets", targets)
     *tasks, d = targets.shape[1:-1]
     S, C = torch.zeros_like(targets), torch.zeros_like(targets)
     power = torch.zeros_like(targets[..., 0, 0])

@@ -23,7 +23,7 @@ from torch.nn.attention import SDPBackend, sdpa_kernel
 from torch.nn.functional import binary_cross_entropy_with_logits
 from torch.optim import AdamW
 
-from bandits.neural import checks
+from bandits import checks
 from bandits.neural.methods.language.encoders import PADDING, Classifier, with_lora
 from bandits.neural.training.networks import descend
 
@@ -44,7 +44,7 @@ class Readers:
     def __init__(
         self, transformer: Any, count: int, own: Collection[str], rank: int = 8, precision: str = "float32"
     ) -> None:
-        checks.at_least("readers", count, 1)
+        checks.count("readers", count, 1)
         body = deepcopy(transformer)
         self._adapted = "adapter" in own
         self._mixed = precision == "bfloat16"

@@ -18,7 +18,8 @@ import torch
 from torch import Tensor
 from torch.optim import AdamW
 
-from bandits.neural import checks
+from bandits import checks
+from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import descend, stages
 
@@ -65,17 +66,17 @@ def draw_shallow(noise: Noise, *, d: int = 10, k: int = 1, tasks: int = 3) -> Sh
 
 def observe(noise: Noise, truth: ShallowTasks, which: slice, *, samples: int, noise_std: float = 0.1) -> Samples:
     """Draw samples of the tasks ``which``."""
-    checks.at_least("samples", samples, 1, "a task without samples cannot be learnt")
-    checks.not_negative("noise_std", noise_std)
+    checks.count("samples", samples, 1, "a task without samples cannot be learnt")
+    checks.at_least("noise_std", noise_std, 0, most=checks.FLOAT32_MAX)
     tasks = truth.hidden.U[:, which].shape[1]
-    checks.at_least("tasks", tasks, 1, "the list of tasks is empty")
+    checks.count("tasks", tasks, 1, "the list of tasks is empty")
     x = noise.normal(tasks, samples, truth.c.shape[1])
     return Samples(x, truth(x, which) + noise_std * noise.normal(tasks, samples))
 
 
 def init_net(noise: Noise, d: int) -> ShallowNet:
     """A network to start from: A of entries N(0, 1/d), c of entries N(0, 1)."""
-    checks.at_least("d", d, 1)
+    checks.count("d", d, 1)
     return ShallowNet(noise.normal(d, d) / math.sqrt(d), noise.normal(d))
 
 
@@ -96,13 +97,13 @@ def retrain(
     released code; the theory is about the others.
     """
     _check(data, lr, init)
-    checks.at_least("epochs", epochs, 1)
+    checks.count("epochs", epochs, 1)
     checks.yes_or_no("symmetric", symmetric)
     T, _, d = data.x.shape[1:]
     A, c = (p.detach().clone().requires_grad_(True) for p in (net.A, net.c))
     learnt = [A, c]
     if k is not None:
-        checks.rank(k, d, d, field="k")
+        tensor_checks.rank(k, d, d, field="k")
         drawn = init * noise.normal(T, d, k)
         factors = [drawn] if symmetric else [torch.zeros_like(drawn), drawn]
         learnt += [factor.requires_grad_(True) for factor in factors]
@@ -145,7 +146,7 @@ def fine_tune(
     """
     _check(data, lr, init)
     T, _, d = data.x.shape[1:]
-    checks.rank(rank, d, d)
+    tensor_checks.rank(rank, d, d)
     U, V = ((init * noise.normal(T, d, rank)).requires_grad_(True) for _ in range(2))
     path = {}
 
@@ -158,10 +159,10 @@ def fine_tune(
 
 
 def _check(data: Samples, lr: float, init: float) -> None:
-    checks.at_least("tasks", data.x.shape[1], 1, "the list of tasks is empty")
-    checks.at_least("samples", data.x.shape[2], 1, "a task without samples cannot be learnt")
-    checks.same_batch(x=data.x, y=data.y)
-    checks.finite("x", data.x)
-    checks.finite("y", data.y)
-    checks.positive("lr", lr)
-    checks.positive("init", init)
+    checks.count("tasks", data.x.shape[1], 1, "the list of tasks is empty")
+    checks.count("samples", data.x.shape[2], 1, "a task without samples cannot be learnt")
+    tensor_checks.same_batch(x=data.x, y=data.y)
+    tensor_checks.finite("x", data.x)
+    tensor_checks.finite("y", data.y)
+    checks.positive("lr", lr, most=checks.FLOAT32_MAX)
+    checks.positive("init", init, most=checks.FLOAT32_MAX)

@@ -13,7 +13,7 @@ import numpy as np
 from scipy.special import logsumexp
 from scipy.stats import multinomial
 
-from bandits.neural import checks
+from bandits import checks
 from bandits.numerics.arrays import FloatArray, IntArray
 
 
@@ -28,8 +28,8 @@ def exact_loss(codes: IntArray, sets: Sequence[Sequence[int]], *, negatives: int
         negatives: How many, l; independent draws from all augmentations.
         beta: Inverse temperature.
     """
-    checks.at_least("negatives", negatives, 1, "without negatives the loss is 0")
-    checks.positive("beta", beta)
+    checks.count("negatives", negatives, 1, "without negatives the loss is 0")
+    checks.positive("beta", beta, most=checks.FLOAT32_MAX)
     values, which = np.unique(np.asarray(codes), axis=0, return_inverse=True)
     weights = np.zeros((len(sets), len(values)))  # how often the augmentations of a sample have each code
     for row, points in zip(weights, sets, strict=True):

@@ -25,7 +25,7 @@ import torch
 from torch import Tensor, nn
 from torch.optim import Adam
 
-from bandits.neural import checks
+from bandits import checks
 from bandits.neural.training.networks import Networks, descend
 
 
@@ -35,7 +35,7 @@ def info_nce(x: Tensor, positive: Tensor, beta: float) -> Tensor:
     Raises:
         BadParameter: There is one pair only, whose loss is 0 whatever it is.
     """
-    checks.at_least("the number of pairs", len(x), 2, "one pair has no negatives")
+    checks.count("the number of pairs", len(x), 2, "one pair has no negatives")
     return nn.functional.cross_entropy(beta * x @ positive.T, torch.arange(len(x), device=x.device))
 
 
@@ -51,8 +51,8 @@ def learn(
         steps: Steps of Adam.
         lr: Learning rate.
     """
-    checks.positive("beta", beta)
-    checks.positive("lr", lr)
+    checks.positive("beta", beta, most=checks.FLOAT32_MAX)
+    checks.positive("lr", lr, most=checks.FLOAT32_MAX)
 
     def loss(encode: Callable[[Tensor], Tensor], x: Tensor, positive: Tensor) -> Tensor:
         return info_nce(encode(x), encode(positive), beta)

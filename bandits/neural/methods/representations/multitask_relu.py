@@ -27,7 +27,7 @@ import torch
 from torch import Tensor
 from torch.nn.functional import normalize
 
-from bandits.neural import checks
+from bandits import checks
 
 PENALTIES = (0.1, 1.0, 10.0, 100.0, 1000.0)
 Draw = Callable[[], tuple[Tensor, Tensor]]  # fresh samples of a task: x (B, n, d) and labels -1 or 1, (B, n)
@@ -36,7 +36,7 @@ Draw = Callable[[], tuple[Tensor, Tensor]]  # fresh samples of a task: x (B, n, 
 def learn_features(W: Tensor, tasks: Iterable[Draw]) -> Tensor:
     """The step G of all features W (B, m, d) after each head took its own."""
     steps = [_step(W, draw) for draw in tasks]
-    checks.at_least("tasks", len(steps), 1, "features are learnt from tasks")
+    checks.count("tasks", len(steps), 1, "features are learnt from tasks")
     return torch.stack(steps).mean(0)
 
 

@@ -16,8 +16,8 @@ from collections.abc import Sequence
 import torch
 from torch import Tensor, nn
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural import checks
 from bandits.neural.methods.language.predictors import Predictor, questions
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
@@ -28,7 +28,7 @@ from .request import Labels, Request
 
 def windows(documents: Sequence[Sequence[int]], length: int) -> Tensor:
     """Cut documents into passages (N, length) that overlap, so that no end is lost. Shorter documents are left out."""
-    checks.at_least("length", length, 2)
+    checks.count("length", length, 2)
     passages = [
         list(document[start : start + length])
         for document in documents
@@ -82,7 +82,7 @@ def forget_documents(
     weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
     noise = Noise(seed, [0], weight.device, weight.dtype)
     keep, forget = (questions(windows(some, length).to(weight.device)[None], mask) for some in (kept, forgotten))
-    checks.at_least("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
+    checks.count("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
     training = model.training
     own_types = {parameter.dtype for parameter in model.parameters()}
     learner = model if len(own_types) == 1 else copy.deepcopy(model)  # here all weights get the type of the adapter

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.linalg import norm, pinv
 from scipy.linalg import null_space
 
-from bandits.neural import checks
+from bandits import checks
 from bandits.numerics.arrays import FloatArray
 
 
@@ -41,7 +41,7 @@ def smallest_layers(w: FloatArray, depth: int) -> list[FloatArray]:
 
     All layers have rank one and the same norm.
     """
-    checks.at_least("depth", depth, 2)
+    checks.count("depth", depth, 2)
     size = norm(w) ** (1 / depth)
     unit = np.eye(len(w))[0]
     return [size * np.outer(unit, w / norm(w)), *[size * np.outer(unit, unit)] * (depth - 2), size * unit]

@@ -6,12 +6,12 @@ import warnings
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import product
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import BadParameter, did_you_mean
-from bandits.neural import checks
 
 from .tuned_parameters import TUNED
 
@@ -67,14 +67,14 @@ def candidates(method: str, steps: int, rates: Sequence[float] = _RATES, **fixed
     return [{"lr": lr, **plans[(i + j) % len(plans)], **fixed} for (i, lr), j in turns]
 
 
-_CHECKS: Mapping[str, Callable[[str, float], None]] = {  # of options; all others are numbers of at least 0
-    "lr": checks.positive,
-    "beta": checks.positive,
-    "g": checks.probability,
-    "last": checks.probability,
-    "decay": partial(checks.share, of="what is left each time"),
-    "every": partial(checks.at_least, least=1),
-    "samples": partial(checks.at_least, least=1),
+_CHECKS: Mapping[str, Callable[[str, Any], object]] = {  # of options; all others are numbers of at least 0
+    "lr": partial(checks.positive, most=checks.FLOAT32_MAX),
+    "beta": partial(checks.positive, most=checks.FLOAT32_MAX),
+    "g": partial(checks.within, interval="[0, 1]"),
+    "last": partial(checks.within, interval="[0, 1]"),
+    "decay": partial(checks.within, interval="(0, 1]", why="it is a fraction of what is left each time"),
+    "every": partial(checks.count, least=1),
+    "samples": partial(checks.count, least=1),
 }
 
 
@@ -101,7 +101,7 @@ class Method:
                 raise BadParameter(
                     f"{name} takes no option '{option}'.{did_you_mean(option, takes)} It takes {known_options}"
                 )
-            checks.not_negative(option, value, checks.HUGE)
+            checks.at_least(option, value, 0, most=checks.HUGE)
             if option in _CHECKS:
                 _CHECKS[option](option, value)
 

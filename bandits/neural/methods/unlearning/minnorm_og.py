@@ -28,7 +28,7 @@ import torch
 from torch import Tensor
 from torch.func import vmap
 
-from bandits.neural import checks
+from bandits import checks
 
 from .request import Request, steps_before
 
@@ -58,8 +58,8 @@ def minnorm_og(
         samples: Of what is kept, whose gradients are taken.
         stale: Follow the gradient of the released code.
     """
-    checks.probability("g", g)
-    checks.share("decay", decay, "g")
+    checks.within("g", g, "[0, 1]")
+    checks.within("decay", decay, "(0, 1]", "it is a fraction of g")
     answered = request.loss(request.kept) if stale else None
     if t < steps_before(last, request.steps) and t % every == 0:
         gradients = output_gradients(request, request.some_kept(samples))
@@ -75,7 +75,7 @@ def simplify(theta: Tensor, gradients: Tensor, g: float) -> Tensor:
         gradients: Columns (B, p, K), which may depend on each other.
         g: Share of the way, in [0, 1].
     """
-    checks.probability("g", g)
+    checks.within("g", g, "[0, 1]")
 
     def parts(*tensors: Tensor) -> Iterator[list[Tensor]]:
         """Yield blocks of rows in double precision: all gradients of a large adapter would need too much memory."""

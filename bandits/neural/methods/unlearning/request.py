@@ -13,8 +13,9 @@ from torch import Tensor
 from torch.nn.functional import one_hot
 from torch.optim import AdamW
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural import checks
+from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
 
@@ -53,7 +54,7 @@ class Labels:
 
     def __init__(self, *sizes: int) -> None:
         for size in sizes:
-            checks.at_least("classes", size, 2, "with one class there is nothing to tell apart")
+            checks.count("classes", size, 2, "with one class there is nothing to tell apart")
         self.sizes = list(sizes)
 
     def loss(self, output: Tensor, y: Tensor) -> Tensor:
@@ -97,9 +98,9 @@ class Request:
     def __init__(
         self, nets: Networks, kept: Samples, forgotten: Samples, readout: Readout, noise: Noise, *, steps: int
     ) -> None:
-        checks.at_least("steps", steps, 1)
+        checks.count("steps", steps, 1)
         for name, (x, _) in {"kept": kept, "forgotten": forgotten}.items():
-            checks.finite(name, x)
+            tensor_checks.finite(name, x)
         self.nets = nets
         self.kept = kept
         self.forgotten = forgotten
@@ -185,7 +186,7 @@ def unlearn(
         weight_decay: Weight decay of AdamW.
         options: Of the method.
     """
-    checks.positive("lr", lr)
+    checks.positive("lr", lr, most=checks.FLOAT32_MAX)
     if not request.forgotten[0].shape[1]:
         warnings.warn("there is nothing to forget: the networks stay as they are", stacklevel=2)
         return

@@ -364,7 +364,7 @@ def test_bad_input_is_refused_before_the_network_is_asked(method, constraints, s
     ("method", "parameters", "message"),
     [
         (cps, {"gamma_schedule": "soft"}, "gamma_schedule must be"),
-        (cps, {"gamma_schedule": "linear_k", "k": 0}, "k .*above 0"),
+        (cps, {"gamma_schedule": "linear_k", "k": 0}, "k .*positive and finite"),
         (diff_time, {"rho": float("nan")}, "rho"),
         (cop, {"seeds": torch.zeros(2, 2), "realism": -1.0}, "realism"),
         (rejection, {"tries": 0}, "tries"),

@@ -169,7 +169,7 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
     nan = TaskSet(tasks.x.clone(), tasks.labels, tasks.weight)
     nan.x[2, 0, 1, 5] = torch.inf
     cases = {
-        "lr .*above 0, got 0": lambda: methods.standard_retraining(base, tasks, lr=0),
+        "lr .*positive and finite, got 0": lambda: methods.standard_retraining(base, tasks, lr=0),
         "outer_lr must be": lambda: methods.reptile(base, tasks, outer_lr=-1.0),
         "inner_lr must be": lambda: methods.reptile(base, tasks, inner_lr=float("nan")),
         "rank .*1 and 2.*got 3": lambda: methods.lora_ml(base, tasks, noise("a"), rank=3),

@@ -182,9 +182,9 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
     cases = {
         "k must lie between 1 and 10": wrong(data, k=0),
         "k .*1 and 10": wrong(data, k=11),
-        "inner_lr .*above 0, got -1": wrong(data, inner_lr=-1),
-        "outer_lr .*above 0": wrong(data, outer_lr=float("nan")),
-        "init .*above 0": wrong(data, init=0),
+        "inner_lr .*positive and finite, got -1": wrong(data, inner_lr=-1),
+        "outer_lr .*positive and finite": wrong(data, outer_lr=float("nan")),
+        "init .*positive and finite": wrong(data, init=0),
         "restarts .*least 1": wrong(data, restarts=0),
         r"C\[1, 0, 2, 3\] = nan is not finite": wrong(nan),
         "tasks .*least 1, got 0": wrong(none),

@@ -25,8 +25,8 @@ from typing import Any, TypeAlias
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import at_least, whole, yes_or_no
 from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
@@ -77,10 +77,10 @@ def cop(
         sampler: cond, uncond, scale: see ``Diffusion``.
     """
     check_weights(realism=realism, rate=rate)
-    yes_or_no("away", away)
-    at_least("iterations", iterations, 1)
+    checks.yes_or_no("away", away)
+    checks.count("iterations", iterations, 1)
     if level is not None:
-        whole("level", level, 0, len(schedule) - 1, "an index of the schedule")
+        checks.whole("level", level, 0, len(schedule) - 1, "an index of the schedule")
     if not isinstance(seeds, Tensor):
         raise BadParameter(f"seeds must be a tensor of series (B, *shape), got {seeds!r}")
     diffusion, first = begin(model, constraints, noise, schedule, steps=1, **sampler)

@@ -29,7 +29,7 @@ from typing import Any, Literal, TypeAlias, get_args
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import choice, positive, yes_or_no
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
@@ -74,7 +74,7 @@ def cps(
         InfeasibleError: No series satisfies the constraints of some sample; found before the first step.
     """
     diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
-    yes_or_no("exact", exact)
+    checks.yes_or_no("exact", exact)
     weights = gamma_weights(gamma_schedule, schedule, diffusion.times, k, exact=exact)
     z = penalised_steps(diffusion, constraints, z, weights)
     if exact and schedule.final_alpha != 1:
@@ -98,8 +98,8 @@ def gamma_weights(
     - ``linear_k`` and ``quadratic``: ``k cap alpha`` and ``cap alpha^2`` with the alpha that the step starts from.
     - ``hard``: infinite. ``final_only``: 0 before the last step.
     """
-    positive("k", k)
-    choice("gamma_schedule", name, get_args(GammaSchedule))
+    checks.positive("k", k, most=checks.FLOAT32_MAX)
+    checks.choice("gamma_schedule", name, get_args(GammaSchedule))
     if name in ("exp", "from_zero"):
         led_to = [schedule.alpha(earlier) if earlier >= 0 else schedule.alphas[-1] for _, earlier in times]
         least = math.e if name == "from_zero" else 0.0

@@ -24,7 +24,7 @@ from typing import Any
 
 from torch import Tensor
 
-from bandits.neural.checks import real, yes_or_no
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule, tweedie
 
@@ -63,9 +63,9 @@ def diff_time(
         eta_d: Share of fresh noise in each step.
         sampler: offset, cond, uncond, scale: see ``Diffusion``.
     """
-    real("rho", rho)
-    yes_or_no("known", known)
-    yes_or_no("project_last", project_last)
+    checks.real("rho", rho, most=checks.FLOAT32_MAX)
+    checks.yes_or_no("known", known)
+    checks.yes_or_no("project_last", project_last)
     diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:

@@ -16,8 +16,8 @@ import torch
 from scipy.optimize import linprog
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import at_least
 from bandits.neural.errors import InfeasibleError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
@@ -56,7 +56,7 @@ def gaussian_conditional(
     """
     if not isinstance(model, GaussianEps) or constraints.program is not None:
         raise BadParameter("the exact conditional distribution needs a Gaussian prior and linear constraints")
-    at_least("trajectories", trajectories, 1)
+    checks.count("trajectories", trajectories, 1)
     constraints.require_batch(len(noise))
     constraints.require_feasible()
     draws = noise.normal(trajectories, constraints.size).double().cpu().numpy()

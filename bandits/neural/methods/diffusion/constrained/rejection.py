@@ -10,7 +10,7 @@ from typing import Any
 
 import torch
 
-from bandits.neural.checks import at_least, not_negative
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
@@ -45,8 +45,8 @@ def rejection(
         The kept draws, or the one that breaks the constraints least where none was accepted. Flags: ``accepted`` (B,)
         and ``draws`` (B,), how many were accepted of the ``tries`` of each sample.
     """
-    at_least("tries", tries, 1)
-    not_negative("tolerance", tolerance)
+    checks.count("tries", tries, 1)
+    checks.at_least("tolerance", tolerance, 0, most=checks.FLOAT32_MAX)
     first = unconstrained(model, constraints, noise, schedule, **sampler)
     best = first.x
     least = constraints.largest_violation(first.x)

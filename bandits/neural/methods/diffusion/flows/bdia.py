@@ -13,7 +13,7 @@ from __future__ import annotations
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import probability, share
+from bandits import checks
 from bandits.neural.noise import Noise
 
 from ..models.sampler import play
@@ -30,8 +30,8 @@ def bdia(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0, mix: fl
         depth: Time up to which the image is inverted; 1 is noise. Less keeps more of the image.
         mix: The g above, in (0, 1]; less damps the way back, and amplifies the way to noise.
     """
-    probability("depth", depth)
-    share("mix", mix, "the step that is undone")
+    checks.within("depth", depth, "[0, 1]")
+    checks.within("mix", mix, "(0, 1]", "it is a fraction of the step that is undone")
     times = [depth * t for t, _ in flow.times] + [0.0]  # from noise to data
     inner = list(zip(times, times[1:], times[2:], strict=False))  # (later, t, earlier)
 

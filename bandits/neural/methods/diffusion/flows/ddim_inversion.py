@@ -10,7 +10,7 @@ from typing import Any
 
 from torch import Tensor
 
-from bandits.neural.checks import share
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.denoisers import FlowEps
 from bandits.neural.pipelines.schedule import Schedule, scaled_linear
@@ -44,5 +44,5 @@ def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.
 
 def depth_of(schedule: Schedule, depth: float) -> Schedule:
     """The cleaner part of a schedule."""
-    share("depth", depth, "the schedule")
+    checks.within("depth", depth, "(0, 1]", "it is a fraction of the schedule")
     return Schedule(schedule.alphas[: max(1, round(depth * len(schedule)))], schedule.final_alpha)

@@ -14,8 +14,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import at_least, real
 from bandits.neural.errors import ScheduleError, ShapeError
 
 from ..models.interfaces import FlowModel
@@ -41,7 +41,7 @@ class Flow:
     def __init__(
         self, model: FlowModel, times: Sequence[float], *, cond: Any = None, uncond: Any = None, scale: float = 1.0
     ) -> None:
-        real("scale", scale)
+        checks.real("scale", scale, most=checks.FLOAT32_MAX)
         if len(times) < 2 or times[0] != 1 or times[-1] != 0 or any(b >= a for a, b in pairwise(times)):
             raise ScheduleError("the times of a flow must decrease strictly from 1 (noise) to 0 (data)")
         if scale != 1 and cond is None:
@@ -94,5 +94,5 @@ class Flow:
 
 def even_times(steps: int) -> list[float]:
     """Times 1, 1 - 1/N, ..., 0 of N steps."""
-    at_least("steps", steps, 1)
+    checks.count("steps", steps, 1)
     return [(steps - i) / steps for i in range(steps + 1)]

@@ -14,7 +14,7 @@ import torch
 from torch import Tensor, nn
 from torch.func import functional_call
 
-from bandits.neural.checks import at_least, positive
+from bandits import checks
 from bandits.neural.noise import Noise
 
 from ..models.networks import FlowUNet
@@ -51,8 +51,8 @@ def null_text(flow: Flow, image: Tensor, noise: Noise, *, source: Tensor, inner:
         inner: Gradient steps for each empty condition.
         rate: Learning rate of Adam.
     """
-    at_least("inner", inner, 1)
-    positive("rate", rate)
+    checks.count("inner", inner, 1)
+    checks.positive("rate", rate, most=checks.FLOAT32_MAX)
     path = {0.0: image}
     empties: dict[float, Tensor] = {}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from torch import Tensor
 
-from bandits.neural.checks import probability
+from bandits import checks
 from bandits.neural.noise import Noise
 
 from ..models.sampler import play
@@ -20,7 +20,7 @@ def ode_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0
         noise: Not used.
         depth: Time up to which the image is inverted; 1 is noise. Less keeps more of the image.
     """
-    probability("depth", depth)
+    checks.within("depth", depth, "[0, 1]")
     times = [(depth * t, depth * later) for t, later in flow.towards_noise()]
     inverted = play(flow, image, lambda y, t, later: y + (later - t) * flow.plain(y, t), times)
     return flow.sample(inverted, top=depth)

@@ -23,8 +23,8 @@ from typing import Literal, get_args
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import choice, not_negative, probability
 from bandits.neural.noise import Noise
 
 from ..models.sampler import play
@@ -89,8 +89,8 @@ def invert(flow: Flow, image: Tensor, target: Tensor, *, gamma: float = 0.5, gri
             diffusers distributes: network times i / (N + 1), and the steps of the generation in their order, which fit
             together on an even grid only. `edit_photographs` inverts so by default.
     """
-    probability("gamma", gamma)
-    choice("grid", grid, get_args(Grid))
+    checks.within("gamma", gamma, "[0, 1]")
+    checks.choice("grid", grid, get_args(Grid))
     steps = flow.towards_noise()
     n = len(flow.times)
     if grid == "official":
@@ -129,11 +129,11 @@ def edit(
         sampler: "ode"; "sde", the reverse SDE of Theorem 3.5; or "official_sde", the authors' script, which puts the
             controlled velocity into the SDE without control. The two SDEs are the same where eta is 0.
     """
-    probability("eta", eta)
-    probability("start", start)
-    probability("stop", stop)
-    not_negative("decay", decay)
-    choice("sampler", sampler, get_args(Sampler))
+    checks.within("eta", eta, "[0, 1]")
+    checks.within("start", start, "[0, 1]")
+    checks.within("stop", stop, "[0, 1]")
+    checks.at_least("decay", decay, 0, most=checks.FLOAT32_MAX)
+    checks.choice("sampler", sampler, get_args(Sampler))
     if stop < start:
         raise BadParameter(f"stop must be at least start, got start {start:g} and stop {stop:g}")
     weights = {
@@ -166,6 +166,6 @@ def diffuse(image: Tensor, target: Tensor, noise: Noise, t: float, *, gamma: flo
     ``dY = -(Y - gamma y_1) / (1 - t) dt + sqrt(2 (1 - gamma) t / (1 - t)) dW`` has the closed form
     ``Y_t ~ N((1 - t) y_0 + gamma t y_1, (1 - gamma) t^2 I)`` (derived here). At t = 1 nothing is left of the image.
     """
-    probability("gamma", gamma)
-    probability("t", t)
+    checks.within("gamma", gamma, "[0, 1]")
+    checks.within("t", t, "[0, 1]")
     return torch.lerp(image, gamma * target, t) + math.sqrt(1 - gamma) * t * noise.normal(*image.shape[1:])

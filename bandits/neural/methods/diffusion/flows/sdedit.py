@@ -5,7 +5,7 @@ from __future__ import annotations
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import probability
+from bandits import checks
 from bandits.neural.noise import Noise
 
 from .flow import Flow
@@ -23,5 +23,5 @@ def sdedit(flow: Flow, image: Tensor, noise: Noise, *, strength: float = 0.6) ->
         noise: One stream per sample.
         strength: Time to start from: 0 changes nothing, 1 forgets the image.
     """
-    probability("strength", strength)
+    checks.within("strength", strength, "[0, 1]")
     return flow.sample(torch.lerp(image, noise.normal(*image.shape[1:]), strength), top=strength)

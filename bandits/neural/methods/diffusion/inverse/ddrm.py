@@ -23,7 +23,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import probability
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
@@ -61,8 +61,8 @@ def ddrm(
         sampler: offset, spacing, cond, uncond, scale: see ``Diffusion``.
     """
     check_weights(sigma_y=sigma_y)
-    probability("eta", eta)
-    probability("eta_b", eta_b)
+    checks.within("eta", eta, "[0, 1]")
+    checks.within("eta_b", eta_b, "[0, 1]")
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
     codec = IdentityCodec()
     spectral = operator.spectral

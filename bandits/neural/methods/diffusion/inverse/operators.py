@@ -17,7 +17,7 @@ from torch import Tensor
 from torch.nn import functional
 
 from bandits.errors import BadParameter
-from bandits.neural.checks import finite
+from bandits.neural import tensor_checks
 from bandits.neural.errors import OperatorError, RangeError, ShapeError
 from bandits.neural.noise import Noise
 
@@ -255,7 +255,7 @@ def check_measurement(operator: LinearOp, y: Tensor, batch: int) -> None:
             f"the operator holds {own} masks, kernels or matrices for {batch} samples: give one per sample, or one "
             "for all"
         )
-    finite("y", y)
+    tensor_checks.finite("y", y)
 
 
 def check_adjoint(operator: LinearOp, like: Tensor, tolerance: float = 1e-5) -> None:

@@ -26,7 +26,7 @@ from typing import Any
 
 from torch import Tensor
 
-from bandits.neural.checks import yes_or_no
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
@@ -85,8 +85,8 @@ def psld(
         sampler: offset, eta_d, cond, uncond, scale: see ``Diffusion``.
     """
     check_weights(omega=omega, gamma=gamma, sigma_y=sigma_y)
-    yes_or_no("renoise_prediction", renoise_prediction)
-    yes_or_no("paste", paste)
+    checks.yes_or_no("renoise_prediction", renoise_prediction)
+    checks.yes_or_no("paste", paste)
     length = distance(loss)
     back = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)

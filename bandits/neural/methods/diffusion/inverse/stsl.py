@@ -21,7 +21,7 @@ from typing import Any, Literal, TypeAlias, get_args
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import at_least, choice
+from bandits import checks
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
@@ -89,10 +89,10 @@ def stsl(
         The result; its flags name the mode and ``paper_nfe``, steps x inner, which is how the paper counts.
     """
     check_weights(omega=omega, eta=eta)
-    choice("start_from", start_from, get_args(Start))
-    choice("trace_mode", trace_mode, get_args(TraceMode))
-    choice("trace_weight", trace_weight, get_args(TraceWeight))
-    at_least("inner", inner, 1)
+    checks.choice("start_from", start_from, get_args(Start))
+    checks.choice("trace_mode", trace_mode, get_args(TraceMode))
+    checks.choice("trace_weight", trace_weight, get_args(TraceWeight))
+    checks.count("inner", inner, 1)
     length = distance(loss)
     back = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)

@@ -15,7 +15,7 @@ import torch
 from torch import Tensor
 from torch.nn import functional
 
-from bandits.neural.checks import at_least
+from bandits import checks
 
 from ..models.interfaces import LinearOp
 from ..models.sampler import Restored, check_weights
@@ -36,7 +36,7 @@ def tikhonov(operator: LinearOp, y: Tensor, *, weight: float = 0.01, order: int 
         chroma: Weight of colour in the penalty, relative to brightness.
     """
     check_weights(weight=weight, chroma=chroma)
-    at_least("order", order, 1)
+    checks.count("order", order, 1)
     check_measurement(operator, y, len(y))
     check_adjoint(operator, y)
 

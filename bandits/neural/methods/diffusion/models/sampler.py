@@ -14,8 +14,9 @@ from typing import Any, Literal, Protocol, get_args
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import choice, finite, not_negative, probability, real, yes_or_no
+from bandits.neural import tensor_checks
 from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule, ddim_step, tweedie
@@ -99,11 +100,11 @@ class Diffusion:
         rescaled: float = 0.0,
         clip: bool = False,
     ) -> None:
-        yes_or_no("clip", clip)
-        choice("spacing", spacing, get_args(Spacing))
-        probability("eta_d", eta_d)
-        probability("rescaled", rescaled)
-        real("scale", scale)
+        checks.yes_or_no("clip", clip)
+        checks.choice("spacing", spacing, get_args(Spacing))
+        checks.within("eta_d", eta_d, "[0, 1]")
+        checks.within("rescaled", rescaled, "[0, 1]")
+        checks.real("scale", scale, most=checks.FLOAT32_MAX)
         if scale != 1 and (cond is None or uncond is None):
             lacking = "cond" if cond is None else "uncond"
             raise BadParameter(
@@ -257,13 +258,13 @@ def start(codec: Codec, operator: LinearOp, y: Tensor, noise: Noise, init: Tenso
         raise BadParameter(f"init must be a tensor of latents, got {init!r}")
     if init.shape != shape:
         raise ShapeError(f"init has shape {tuple(init.shape)}, but latents of {len(y)} samples have {tuple(shape)}")
-    finite("init", init)
+    tensor_checks.finite("init", init)
     return init.clone()
 
 
 def distance(kind: Distance) -> Loss:
     """Per-sample norm of a residual (B, ...): "norm" ``||r||``, whose gradient at 0 is 0, or "sq" ``||r||^2``: (B,)."""
-    choice("loss", kind, get_args(Distance))
+    checks.choice("loss", kind, get_args(Distance))
     if kind == "sq":
         return lambda residual: residual.square().flatten(1).sum(1)
     return lambda residual: (residual.square().flatten(1).sum(1) + 1e-12).sqrt()
@@ -271,7 +272,7 @@ def distance(kind: Distance) -> Loss:
 
 def projector(operator: LinearOp, projection: Projection) -> Loss:
     """The map from measurements back to data: the adjoint, or the pseudo-inverse."""
-    choice("projection", projection, get_args(Projection))
+    checks.choice("projection", projection, get_args(Projection))
     return operator.At if projection == "adjoint" else operator.pinv
 
 
@@ -282,4 +283,4 @@ def check_weights(**weights: float) -> None:
         BadParameter: Names the weight.
     """
     for name, weight in weights.items():
-        not_negative(name, weight)
+        checks.at_least(name, weight, 0, most=checks.FLOAT32_MAX)

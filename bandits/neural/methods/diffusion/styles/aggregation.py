@@ -23,8 +23,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.checks import at_least
 
 Attend = Callable[[Tensor], Tensor]  # attention of fixed queries to some tokens (B, tokens, width)
 Mix = Callable[[Attend, Tensor, Tensor, Tensor], Tensor]  # (attend, own, text, style), such as `aggregate`
@@ -76,9 +76,9 @@ class Aggregated:
     """
 
     def __init__(self, inner: Any, style: int, content: int = 0, *, active: bool = True, pooled: int = 4) -> None:
-        at_least("style", style, 1)
-        at_least("content", content, 0)
-        at_least("pooled", pooled, 0)
+        checks.count("style", style, 1)
+        checks.count("content", content, 0)
+        checks.count("pooled", pooled, 0)
         self.inner, self.style, self.content, self.active, self.pooled = inner, style, content, active, pooled
 
     def __call__(self, attn: Any, hidden_states: Tensor, encoder_hidden_states: Tensor, **more: Any) -> Tensor:

@@ -12,7 +12,7 @@ import math
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import positive
+from bandits import checks
 
 
 def steer(x: Tensor, matrix: Tensor, features: Tensor, left: float, weight: float = math.inf) -> Tensor:
@@ -20,7 +20,7 @@ def steer(x: Tensor, matrix: Tensor, features: Tensor, left: float, weight: floa
 
     It is constant along the optimal path.
     """
-    positive("left", left)
+    checks.positive("left", left, most=checks.FLOAT32_MAX)
     missed = features - x @ matrix.T
     if math.isinf(weight):
         smallest: Tensor = missed @ torch.linalg.pinv(matrix).T / left
@@ -32,7 +32,7 @@ def steer(x: Tensor, matrix: Tensor, features: Tensor, left: float, weight: floa
 
 def steer_with_drift(x: Tensor, matrix: Tensor, features: Tensor, t: float, weight: float) -> tuple[Tensor, Tensor]:
     """For ``dx = (x + u) dt`` from x (B, d) at time 0 to time 1: control at time t, and where the path ends."""
-    positive("weight", weight)
+    checks.positive("weight", weight, most=checks.FLOAT32_MAX)
     reach = weight / 2 * (math.e**2 - 1)
     gram = torch.eye(matrix.shape[1], dtype=x.dtype, device=x.device) + reach * matrix.T @ matrix
     end = torch.linalg.solve(gram, (math.e * x + reach * features @ matrix).T).T

@@ -18,7 +18,7 @@ from typing import Literal, get_args
 import torch
 from torch import Tensor
 
-from bandits.neural.checks import at_least, choice, not_negative, positive, probability
+from bandits import checks
 
 from ..models.sampler import Diffusion, play
 
@@ -51,12 +51,12 @@ def rb_modulation(
         anchor: Weight of staying near the model's own estimate; of the proximal control.
         until: Share of the steps that are steered.
     """
-    choice("control", control, get_args(Control))
-    choice("optimiser", optimiser, get_args(Optimiser))
-    at_least("inner", inner, 1)
-    positive("rate", rate)
-    not_negative("anchor", anchor)
-    probability("until", until)
+    checks.choice("control", control, get_args(Control))
+    checks.choice("optimiser", optimiser, get_args(Optimiser))
+    checks.count("inner", inner, 1)
+    checks.positive("rate", rate, most=checks.FLOAT32_MAX)
+    checks.at_least("anchor", anchor, 0, most=checks.FLOAT32_MAX)
+    checks.within("until", until, "[0, 1]")
     steps = {t: i / len(diffusion.times) for i, (t, _) in enumerate(diffusion.times)}
 
     def lowered(x: Tensor, loss: Callable[[Tensor], Tensor], done: float) -> Tensor:

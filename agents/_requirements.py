@@ -1,0 +1,49 @@
+"""Requirements of an agent on its problem: a known horizon, and contexts."""
+
+from __future__ import annotations
+
+from bandits.errors import UnsupportedProblem
+from bandits.protocol import Context, Problem
+
+__all__ = ["known_context", "known_horizon", "scalar_context"]
+
+
+def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
+    """The horizon T, which the agent needs for a purpose, such as "to choose the window".
+
+    Raises:
+        UnsupportedProblem: It is not known.
+    """
+    if problem.horizon is None:
+        raise UnsupportedProblem(f"needs the horizon {purpose}, got none: {remedy}")
+    return problem.horizon
+
+
+def known_context(problem: Problem) -> Context:
+    """What is known of the contexts.
+
+    Raises:
+        UnsupportedProblem: The environment shows none.
+    """
+    if problem.context is None:
+        raise UnsupportedProblem(
+            "needs a context, got none: use a contextual environment, such as linear or classification"
+        )
+    return problem.context
+
+
+def scalar_context(problem: Problem) -> tuple[float, float]:
+    """The interval of a context that is one number, shared by the arms.
+
+    Raises:
+        UnsupportedProblem: There is no context, it is no such number, or its interval is unknown.
+    """
+    context = known_context(problem)
+    if context.n_features != 1 or context.per_arm or context.feature_range is None:
+        raise UnsupportedProblem(
+            "needs a scalar context in a known interval, shared by all arms: use the environment relaxation"
+        )
+    low, high = context.feature_range
+    if not low < high:
+        raise UnsupportedProblem(f"needs a context interval of positive length, got [{low:g}, {high:g}]")
+    return low, high
