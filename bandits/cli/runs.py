@@ -109,10 +109,10 @@ def run(
     from .run_end import conclude, say_left_out
 
     settings = execution.settings()
-    if experiment is None:
-        found, left = from_options(changes)
-    else:
+    if experiment is not None:
         found, left = find_experiment(experiment), changes
+    else:
+        found, left = from_options(changes)
     declared, remarks = with_changes(found, left, settings)
     for line in remarks:
         remark(line)
