@@ -56,19 +56,26 @@ def _additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
 def _calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
     """Names with their parameters; a title is a name, whatever commas and brackets it has."""
     titles = {spec.title for spec in specs}
-    names = [name for text in lists for name in ([text] if text in titles else names_in([text], titles))]
-    return [(name, {}) if name in titles else _call(name, "--agents") for name in names]
+    calls: list[tuple[str, dict[str, Any]]] = []
+    for text in lists:
+        names = [text] if text in titles else names_in([text], titles)
+        for name in names:
+            calls.append((name, {}) if name in titles else _call(name, "--agents"))
+    return calls
 
 
 def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> list[Spec]:
-    """Those that have this name and these parameters; raise `BadParameter` if there is none."""
+    """Return the specifications with this name and these parameters; raise `BadParameter` if there is none."""
     named = [spec for spec in specs if name in {spec.name, *_words(spec)}]
     if not named:
         shared = set.intersection(*map(_words, specs))  # a model that all trials use tells none of them apart
         names = sorted({word for spec in specs for word in {spec.name, *_words(spec) - shared}})
-        others = [entry.name for entry in entries("agent")] if specs[0].kind == "agent" else []
+        others = []
+        more = ""
+        if specs[0].kind == "agent":
+            others = [entry.name for entry in entries("agent")]
+            more = ". 'bandits list agents' shows others, and --plugin loads yours"
         hint = f"{did_you_mean(name, [*names, *others])} It has: {', '.join(names)}"
-        more = ". 'bandits list agents' shows others, and --plugin loads yours" if others else ""
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{more}")
     for parameter, wanted in parameters.items():
         own = {key for spec in named for key in spec.parameters}
@@ -91,7 +98,7 @@ def _is(value: Any, wanted: Any) -> bool:
 
 
 def _words(spec: Spec) -> set[str]:
-    """Its title and the parameters in words, by which tables name it: ``lora`` for ``meta_lora(method=lora)``."""
+    """Return the title and the text parameters, by which tables name it: ``lora`` for ``meta_lora(method=lora)``."""
     return {text for text in (spec.title, *spec.given.values()) if text and isinstance(text, str)}
 
 

@@ -19,13 +19,17 @@ def _folder(entry: Entry) -> str:
 
 def _description(entry: Entry) -> str:
     """First line of the folder's docstring, which has the form "Setting: explanation"."""
-    package = sys.modules.get(".".join(entry.origin.split(".")[:3])) if _folder(entry) else None
+    if not _folder(entry):
+        return ""
+    package = sys.modules.get(".".join(entry.origin.split(".")[:3]))
     return ((package and package.__doc__) or "").partition("\n")[0]
 
 
 def setting_of(entry: Entry) -> str:
     """The setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
-    return _description(entry).partition(":")[0].rstrip(".") if entry.built_in else "Plug-ins"
+    if not entry.built_in:
+        return "Plug-ins"
+    return _description(entry).partition(":")[0].rstrip(".")
 
 
 def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:

@@ -19,7 +19,7 @@ if sys.version_info >= (3, 15):  # its solver OSQP has no wheels there
 
 
 def examine() -> list[dict[str, Any]]:
-    """One record per check: name, found, ok, required, remedy (empty where all is well)."""
+    """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
     return [
         _python(),
         *(
@@ -89,7 +89,11 @@ def _solvers() -> dict[str, Any]:
 
 def print_checks(checks: Sequence[dict[str, Any]]) -> None:
     """Print the records as a table."""
-    body = [
-        ["ok" if c["ok"] else "missing" if c["required"] else "-", c["name"], c["found"], c["remedy"]] for c in checks
-    ]
+    body = [[_mark(record), record["name"], record["found"], record["remedy"]] for record in checks]
     print_table("", ["", "what", "found", "what to do"], body, right=())
+
+
+def _mark(record: dict[str, Any]) -> str:
+    if record["ok"]:
+        return "ok"
+    return "missing" if record["required"] else "-"

@@ -39,7 +39,7 @@ def from_options(changes: Changes) -> tuple[Experiment, Changes]:
 
 
 def _environments(lists: Sequence[str], own: Sequence[Spec] = ()) -> list[Spec]:
-    """Those of an experiment's own that the lists name by title, label or name, and otherwise new ones."""
+    """Return the experiment's environments that the lists name by title, label or name; other names give new ones."""
     titles = {spec.title for spec in own}
     chosen = []
     for text in names_in(lists, titles):
@@ -77,8 +77,10 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
     if late := changes.typed("delay", "batch_every", "missing", "window"):
         late = {name: _number(value) for name, value in late.items()}
         declared = declared.replace(environments=[env.late(**late) for env in declared.environments])
-    if changes.log is not None:
-        declared = declared.summarised() if changes.log == "summary" else declared.replace(block=1)
+    if changes.log == "summary":
+        declared = declared.summarised()
+    elif changes.log is not None:
+        declared = declared.replace(block=1)
     return declared.replace(shuffle_arms=True) if changes.shuffle_arms else declared
 
 
@@ -118,7 +120,7 @@ def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Sett
 
 
 def _number(value: Any) -> Any:
-    """What was typed as a number, else as it is."""
+    """Convert a typed value to a number if possible."""
     try:
         return float(value)
     except ValueError:
@@ -126,7 +128,7 @@ def _number(value: Any) -> Any:
 
 
 def _with_parameters(declared: Any, changes: Changes) -> Any:
-    """With the parameters of --set and --sweep."""
+    """Apply the options --set and --sweep."""
     for item in changes.set_:
         declared = declared.override(*parse_assignment(item))
     for item in changes.sweep:
@@ -185,7 +187,7 @@ def parse_assignment(text: str) -> tuple[str, Any]:
 
 
 def _number_or_word(text: str) -> Any:
-    """What JSON makes of a text, or the text itself."""
+    """Parse a text as JSON if possible."""
     try:
         return json.loads(text)
     except (ValueError, RecursionError):

@@ -63,7 +63,9 @@ def write_table(
     """
     if out is not None and out.suffix.lower() in SPREADSHEETS:
         raise BadParameter(f"cannot write {out.suffix} files; spreadsheets open CSV: --out {out.with_suffix('.csv')}")
-    format_ = format_ or ("csv" if out is None else ENDINGS.get(out.suffix.lower(), "csv"))
+    if not format_ and out is not None:
+        format_ = ENDINGS.get(out.suffix.lower())
+    format_ = format_ or "csv"
     neural = hasattr(opened, "trials")
     tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if neural else TABLES
     for kind, asked, known in (("table", name, tuple(tables)), ("format", format_, FORMATS)):
@@ -87,7 +89,8 @@ def write_table(
         if format_ == "parquet":
             _plain(table).to_parquet(out, index=False)
         else:
-            out.write_text(as_csv(table) if format_ == "csv" else as_latex(name, table), encoding="utf-8")
+            text = as_csv(table) if format_ == "csv" else as_latex(name, table)
+            out.write_text(text, encoding="utf-8")
     except OSError as error:
         raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
     return str(out)
@@ -119,21 +122,20 @@ def as_latex(name: str, table: pd.DataFrame) -> str:
         return _summary_latex(table, str(table.columns[table.columns.get_loc("replications") + 1]))
     table = _lists_as_text(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
-    rows = [
-        [_cell(int(row[c]) if c.startswith("replications") and math.isfinite(row[c]) else row[c]) for c in columns]
-        for row in table.to_dict("records")
-    ]
+    rows = []
+    for row in table.to_dict("records"):
+        for column in columns:
+            if column.startswith("replications") and math.isfinite(row[column]):
+                row[column] = int(row[column])
+        rows.append([_cell(row[column]) for column in columns])
     return _tabular([latex_text(c.replace("_", " ")) for c in columns], [("", rows)])
 
 
 def _summary_latex(table: pd.DataFrame, column: str) -> str:
     bounded = bool(table["ratio"].notna().any())
-    head = [
-        "agent",
-        latex_text(f"mean {column}".replace("_", " ")),
-        r"95\,\% interval",
-        *(["ratio to bound"] if bounded else []),
-    ]
+    head = ["agent", latex_text(f"mean {column}".replace("_", " ")), r"95\,\% interval"]
+    if bounded:
+        head.append("ratio to bound")
     groups = []
     for (environment, t), rows in table.groupby(["environment", "t"], sort=False):
         body = []
@@ -141,8 +143,13 @@ def _summary_latex(table: pd.DataFrame, column: str) -> str:
         ordered = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
         for row, mean in zip(ordered.itertuples(), ordered[column], strict=True):
             interval = "--" if math.isnan(row.low) else f"[{_cell(row.low)}, {_cell(row.high)}]"
-            agent = row.agent if row.replications == n else f"{row.agent} ({row.replications} of {n} replications)"
-            body.append([latex_text(agent), _cell(mean), interval, *([_cell(row.ratio)] if bounded else [])])
+            agent = row.agent
+            if row.replications != n:
+                agent += f" ({row.replications} of {n} replications)"
+            cells = [latex_text(agent), _cell(mean), interval]
+            if bounded:
+                cells.append(_cell(row.ratio))
+            body.append(cells)
         groups.append((f"{latex_text(str(environment))}, $T = {t}$, {n} replications", body))
     return _tabular(head, groups)
 
@@ -201,4 +208,6 @@ def _letter(c: str) -> str:
             return f"$\\{words[3].capitalize()}$"
     base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
     base = base.replace("\u2044", "/")  # of fractions
-    return latex_text(base) if base.isascii() and base.isprintable() else f"U+{ord(c):04X}"
+    if base.isascii() and base.isprintable():
+        return latex_text(base)
+    return f"U+{ord(c):04X}"

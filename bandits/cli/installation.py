@@ -63,13 +63,16 @@ def list_(
 
 
 def _explain(entry: Entry, as_json: bool) -> None:
-    """Print what a file of the package says of itself, the docstring of the class, and its parameters."""
-    is_class = inspect.isclass(entry.target)
-    accepted = inspect.signature(entry.target).parameters.values() if is_class else ()
-    keywords = [p for p in accepted if p.kind is p.KEYWORD_ONLY]
-    defaults = {p.name: "needed" if p.default is p.empty else repr(p.default) for p in keywords}
-    module = sys.modules.get(entry.origin) if entry.origin.startswith("bandits.") else None
-    documented = [module, entry.target if is_class else None]
+    """Print the docstrings of a built-in entry's module and of its class, and its parameters."""
+    documented = []
+    defaults = {}
+    if entry.origin.startswith("bandits."):
+        documented.append(sys.modules.get(entry.origin))
+    if inspect.isclass(entry.target):
+        documented.append(entry.target)
+        for p in inspect.signature(entry.target).parameters.values():
+            if p.kind is p.KEYWORD_ONLY:
+                defaults[p.name] = "needed" if p.default is p.empty else repr(p.default)
     text = "\n\n".join(inspect.getdoc(each) or "" for each in documented if each is not None).strip() or entry.summary
     if as_json:
         print_json(_record(entry) | {"text": text, "parameters": defaults})
@@ -112,9 +115,7 @@ def bench(
     if agents and not many_arms:
         raise BadParameter("--agents works only with --many-arms")
     if neural:
-        if only or many_arms or horizon is not None:
-            wrong = "--only" if only else "--many-arms" if many_arms else "--horizon"
-            raise BadParameter(f"{wrong} does not work with --neural")
+        _refuse_with("--neural", {"--only": only, "--many-arms": many_arms, "--horizon": horizon is not None})
         from .benchmark.neural import measure_neural, print_neural_bench
 
         speeds = measure_neural(device=device, replications=replications, repeats=repeats)
@@ -123,9 +124,7 @@ def bench(
     if device != "auto":
         raise BadParameter("--device works only with --neural")
     if many_arms:
-        if only or replications or horizon:
-            wrong = "--only" if only else "--replications" if replications else "--horizon"
-            raise BadParameter(f"{wrong} does not work with --many-arms")
+        _refuse_with("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
         from .benchmark.arms import measure_arms, print_arms_bench
 
         grown = measure_arms(names_in(agents), repeats=repeats)
@@ -149,3 +148,10 @@ def doctor(as_json: AsJson = False) -> None:
     print_json(checks) if as_json else print_checks(checks)
     if not all(check["ok"] for check in checks if check["required"]):
         raise Exit(1)
+
+
+def _refuse_with(mode: str, options: dict[str, object]) -> None:
+    """Refuse the first of these options that was given, since it does not work in this mode of ``bench``."""
+    for option, given in options.items():
+        if given:
+            raise BadParameter(f"{option} does not work with {mode}")

@@ -35,7 +35,9 @@ def note_on_stopped(opened: NeuralLog, at: int | None) -> str:
     """A line on the trials that tables leave out, because a search has stopped them; empty if there are none."""
     if not (left_out := len(opened.trials) - sum(len(variant.trials) for variant in opened.variants(at))):
         return ""
-    remedy = "--at STEP includes those that reached that step" if at is None else f"they ended before step {at:,}"
+    remedy = "--at STEP includes those that reached that step"
+    if at is not None:
+        remedy = f"they ended before step {at:,}"
     return f"note: the means and tests leave out {count(left_out, 'trial')} that the search has stopped: {remedy}"
 
 
@@ -48,7 +50,7 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
 
 
 def print_separated(comparisons: Sequence[Comparison]) -> None:
-    """Of each task the pairs that its most telling metric separates; the rest is counted.
+    """Print the significant pairs for the headline metric of each task, and count those of other metrics.
 
     Args:
         comparisons: Comparisons, those of the most telling metric first.
@@ -59,7 +61,8 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
     others: dict[str, list[Comparison]] = {}
     for task, by_metric in groups.items():
         (metric, pairs), *more = by_metric.items()
-        say(f"{task + ', ' if task else ''}{metric}: {_separated(pairs)}")
+        title = f"{task}, {metric}" if task else metric
+        say(f"{title}: {_separated(pairs)}")
         for line in _winners(pairs):
             say(f"  {line}")
         for name, its_pairs in more:
@@ -80,7 +83,7 @@ def _separated(pairs: Sequence[Comparison]) -> str:
 
 
 def _winners(pairs: Sequence[Comparison]) -> list[str]:
-    """Who is better than whom, and by how much: a line for each pair with a reference, else for each winner."""
+    """Describe the significant differences: a line for each pair with a reference, else for each winner."""
     way = "better" if pairs[0].judged else "lower"
     beaten: dict[str, list[str]] = {}
     for pair in pairs:

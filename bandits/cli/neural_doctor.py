@@ -22,7 +22,7 @@ def neural_checks() -> list[dict[str, Any]]:
 
 
 def room(free: float) -> str:
-    """What fits into so many bytes, in words.
+    """Describe the largest models that fit into so many bytes.
 
     A model in float32 takes 4 bytes a parameter; a gradient through it, as guided sampling takes, about twice that
     again for activations, which is a rule of thumb.
@@ -48,7 +48,9 @@ def _gpus() -> list[dict[str, Any]]:
     if seen and has_torch():
         remedy = "torch does not see it: install a torch built for CUDA, and check CUDA_VISIBLE_DEVICES"
         return [check("GPUs", seen, False, remedy, required=False)]
-    remedy = f"for neural trials: {install_command('neural')}" if seen else "not needed: neural trials run on the CPU"
+    remedy = "not needed: neural trials run on the CPU"
+    if seen:
+        remedy = f"for neural trials: {install_command('neural')}"
     return [check("GPUs", seen or "none", False, remedy, required=False)]
 
 

@@ -69,7 +69,7 @@ Device = Annotated[str, Option(help="For neural trials: auto (a GPU if there is 
 
 @dataclass(frozen=True)
 class TrialChanges:
-    """What commands may change of a neural experiment."""
+    """Options that change a neural experiment."""
 
     agents: Annotated[
         list[str],
@@ -123,7 +123,7 @@ class TrialChanges:
 
 @dataclass(frozen=True)
 class Changes(TrialChanges):
-    """What `bandits run` may change of an experiment."""
+    """Options of `bandits run` that change an experiment."""
 
     horizon: Annotated[int | None, Option(help="Number of rounds T.")] = None
     replications: Annotated[int | None, Option(help="Number of independent replications R.")] = None
@@ -172,7 +172,7 @@ class Changes(TrialChanges):
 
 @dataclass(frozen=True)
 class Execution:
-    """Where tasks run."""
+    """Options that choose the backend, its workers and their devices."""
 
     backend: Backend = "auto"
     workers: Workers = None
@@ -192,7 +192,7 @@ class Execution:
     ] = None
 
     def settings(self) -> Settings:
-        """The same for the scheduler, checked."""
+        """Return these options as the scheduler's settings, checked."""
         from ..scheduler.settings import Settings
 
         return Settings(**vars(self))
@@ -200,7 +200,7 @@ class Execution:
 
 @dataclass(frozen=True)
 class Display:
-    """What is printed meanwhile and at the end."""
+    """Options for the output during and after a run."""
 
     report: Annotated[bool, Option("--report", help="Write report.html and figures at the end.")] = False
     quiet: Quiet = False

@@ -33,7 +33,7 @@ SkipDamaged = Annotated[
 
 @dataclass(frozen=True)
 class Selection:
-    """Which part of a log is read."""
+    """Options that select a part of a log."""
 
     agents: Annotated[list[str], Option(metavar="NAME,...", help="Only these agents (or trials).")] = field(
         default_factory=list
@@ -55,7 +55,7 @@ class Selection:
         return names_in([text for text in self.agents if text], titles) or None
 
     def of(self, log: Log | NeuralLog) -> Any:
-        """That part of a log."""
+        """Return the selected part of a log."""
         from ..analysis.results.log import Log
 
         if isinstance(log, Log):
@@ -110,7 +110,10 @@ def show(
         column = opened.column(column)
         pivot = opened.pivot(against, at, column=column)
         _name_damaged(opened)
-        print_json(pivot.reset_index().to_dict("records")) if as_json else print_pivot(pivot, column, at)
+        if as_json:
+            print_json(pivot.reset_index().to_dict("records"))
+        else:
+            print_pivot(pivot, column, at)
         return
     if judge is not None:
         if isinstance(opened, Log):
@@ -131,7 +134,10 @@ def show(
         summary = rows = summary_rows(opened, at, column=column)
     else:
         for_each = names_in([by]) if by else ()
-        summary = opened.summary(at, metric=column) if best is None else opened.best(best, for_each, at)
+        if best is None:
+            summary = opened.summary(at, metric=column)
+        else:
+            summary = opened.best(best, for_each, at)
         rows = summary.to_dict("records")
     _name_damaged(opened)
     _note_stopped(opened, at)
@@ -200,9 +206,13 @@ def compare(
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
     only_answers = len(answering(chosen)) == len(chosen.cells)  # their regret says little: they look for an arm
-    column = chosen.column("samples" if column is None and only_answers else column)
-    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=None if all_pairs or as_json else MANY_PAIRS)
-    best = chosen.best(at, column) if len({facts.noise for facts in chosen.cells}) == 1 else None
+    if column is None and only_answers:
+        column = "samples"
+    column = chosen.column(column)
+    most = None if all_pairs or as_json else MANY_PAIRS
+    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=most)
+    paired = len({facts.noise for facts in chosen.cells}) == 1
+    best = chosen.best(at, column) if paired else None
     try:
         verdicts = opened.verdicts()
     except NotLogged as error:  # a damaged part was skipped

@@ -14,7 +14,7 @@ from .typed_numbers import whole_number
 
 
 def for_typer(command: Callable[..., None]) -> Callable[..., None]:
-    """The same command with an option for each field of the dataclasses among its parameters."""
+    """Wrap a command for typer, with an option for each field of the dataclasses among its parameters."""
     groups: dict[str, Any] = {}
     options: list[Parameter] = []
     for name, parameter in signature(command, eval_str=True).parameters.items():

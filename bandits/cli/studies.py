@@ -263,9 +263,13 @@ def clicks(
     if not playing.as_json:  # how the arms did needs no policy, so nobody waits for it
         design = [study.about["design"]["words"]] if "design" in study.about else []
         print_parts([*design, *study.result(None).arm_parts()])
-    run, log = (None, None) if study.experiment is None else playing.play(study.experiment)
+    run = log = None
+    if study.experiment is not None:
+        run, log = playing.play(study.experiment)
     result = study.result(log)
-    parts = [*result.policy_parts(), *([f"run     {run}"] if run else [])]
+    parts = [*result.policy_parts()]
+    if run:
+        parts.append(f"run     {run}")
     _print(result.as_json() | {"run": run}, parts, playing.as_json)
 
 
@@ -357,4 +361,7 @@ def predict(
             raise RunFolderError(f"cannot write {out}: {error.strerror}. Choose another --out.") from error
     _print(result.as_json(), result.lines, as_json)
     if out is not None and not as_json:
-        say(f"{out} has the predictions." if result.predicted is not None else f"{out} is not written: no predictions.")
+        if result.predicted is None:
+            say(f"{out} is not written: no predictions.")
+        else:
+            say(f"{out} has the predictions.")

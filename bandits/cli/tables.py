@@ -71,27 +71,27 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
     several = bool((summary["networks"] > 1).any())
     chosen = "candidates" in summary.columns
     for (metric, task), rows in summary[~summary["count"].astype(bool)].groupby(["metric", "task"], sort=False):
-        body = [
-            [
-                short[row.trial],
-                number(row.mean),
-                interval(row.low, row.high),
-                number(row.median),
-                f"{row.step:,}",
-                f"{row.replications:,}",
-                *([str(row.networks)] if several else []),
-                number(row.seconds, 3),
-                *([f"the best of {row.candidates}"] if chosen else []),
-            ]
-            for row in rows.itertuples()
-        ]
-        columns = ["trial", "mean", "95 % interval", "median", "step", "replications"]
-        columns += [*(["networks"] if several else []), "s per replication", *(["chosen as"] if chosen else [])]
-        _print_trials(f"{metric}, {task}" if task else str(metric), columns, body)
+        trials = list(rows.itertuples())
+        columns = {
+            "trial": [short[row.trial] for row in trials],
+            "mean": [number(row.mean) for row in trials],
+            "95 % interval": [interval(row.low, row.high) for row in trials],
+            "median": [number(row.median) for row in trials],
+            "step": [f"{row.step:,}" for row in trials],
+            "replications": [f"{row.replications:,}" for row in trials],
+        }
+        if several:
+            columns["networks"] = [str(row.networks) for row in trials]
+        columns["s per replication"] = [number(row.seconds, 3) for row in trials]
+        if chosen:
+            columns["chosen as"] = [f"the best of {row.candidates}" for row in trials]
+        title = f"{metric}, {task}" if task else str(metric)
+        _print_trials(title, list(columns), list(zip(*columns.values(), strict=True)))
     for task, rows in summary[summary["count"].astype(bool)].groupby("task", sort=False):
         counts = rows.pivot_table(index="trial", columns="metric", values="mean", sort=False)
         body = [[short[str(row.Index)], *(count_text(count) for count in row[1:])] for row in counts.itertuples()]
-        _print_trials(f"counts, {task}" if task else "counts", ["trial", *counts.columns], body)
+        title = f"counts, {task}" if task else "counts"
+        _print_trials(title, ["trial", *counts.columns], body)
     if others:
         say(f"Other metrics ('bandits show RUN --column NAME' shows them): {', '.join(others)}")
     say(interval_note(summary))
@@ -111,7 +111,7 @@ def print_judged(scores: pd.DataFrame) -> None:
 def print_comparisons(
     comparisons: Sequence[Comparison], best: pd.DataFrame | None = None, *, every: bool = True
 ) -> None:
-    """Who is best how surely, and a sentence for each pair, grouped by environment.
+    """Print each agent's probability of being the best, and a sentence for each pair, grouped by environment.
 
     Args:
         comparisons: The pairs, those of the best agent first.
@@ -124,12 +124,15 @@ def print_comparisons(
     for environment, pairs in by_environment.items():
         separated = sum(pair.separated for pair in pairs)
         hidden = pairs[0].family - len(pairs)
-        of = f"the {count(len(pairs), 'pair')} of {pairs[0].agent}" if hidden else count(len(pairs), "pair")
+        of = count(len(pairs), "pair")
+        if hidden:
+            of = f"the {of} of {pairs[0].agent}"
         say(f"{environment}   {separated} of {of} separated at alpha = {pairs[0].alpha:g}")
         if best is not None:
             rows = best[best["environment"] == environment]
             rows = rows.sort_values("mean", ascending=pairs[0].column not in LARGER_IS_BETTER)
-            rows = rows.head(len(rows) if every else MOST_ROWS)
+            if not every:
+                rows = rows.head(MOST_ROWS)
             body = [
                 [r.agent, number(r.mean), number(100 * r.share_best, 3), number(100 * r.chance_best_mean, 3)]
                 for r in rows.itertuples()
@@ -144,12 +147,16 @@ def print_comparisons(
         if hidden := hidden + len(pairs) - len(shown):
             which = "" if len(shown) == MOST_ROWS else f" without {pairs[0].agent}"
             say(f"  {hidden:,} pairs{which} are not shown: --all prints them")
-    family = "the pairs of each group" if comparisons[0].when else "the pairs of each environment"
-    family = family if len(by_environment) > 1 else count(comparisons[0].family, "pair")
-    say(
-        f"p-values are from t tests, with Holm's correction for {family}. Intervals are not corrected."
-        + (" Chances above 90 % mean that the agent is separated from all others." if best is not None else "")
-    )
+    if len(by_environment) == 1:
+        family = count(comparisons[0].family, "pair")
+    elif comparisons[0].when:
+        family = "the pairs of each group"
+    else:
+        family = "the pairs of each environment"
+    note = f"p-values are from t tests, with Holm's correction for {family}. Intervals are not corrected."
+    if best is not None:
+        note += " Chances above 90 % mean that the agent is separated from all others."
+    say(note)
     if any(pair.pairs and pair.when for pair in comparisons):
         say(CROSSED_NOTE)
     close = [pair for pair in comparisons if pair.separated and pair.p_holm > pair.alpha / 100]
@@ -164,7 +171,7 @@ def print_comparisons(
 
 
 def print_verdicts(verdicts: pd.DataFrame) -> None:
-    """What the sequential test says, with a warning against reading fixed-size p-values."""
+    """Print the verdicts of the sequential test, with a warning against reading fixed-size p-values."""
     counts = verdicts["state"].value_counts()
     states = ", ".join(
         f"{counts[state]} {state}" for state in ("separated", "equivalent", "same", "open") if state in counts
@@ -178,8 +185,10 @@ def print_verdicts(verdicts: pd.DataFrame) -> None:
 
 
 def print_finding(finding: Finding) -> None:
-    """One line per verified cell."""
-    lacks = f"; {count(finding.missing, 'replication')} not run yet" if finding.missing else ""
+    """Print the result of verifying one cell."""
+    lacks = ""
+    if finding.missing:
+        lacks = f"; {count(finding.missing, 'replication')} not run yet"
     for line in finding.damage:
         say(f"DAMAGED  {finding.label}: {line}")
     if not finding.replications:

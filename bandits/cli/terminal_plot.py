@@ -43,19 +43,22 @@ def plot(
         x, y = _path(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)
         for i, from_, to in zip(x, level, np.append(level[1:], level[-1:]), strict=True):
-            for j in range(from_, to, 1 if from_ < to else -1) or [from_]:  # down or up to the level of the next dot
+            step = 1 if from_ < to else -1
+            for j in range(from_, to, step) or [from_]:  # down or up to the level of the next dot
                 if 0 <= j < 4 * height:
                     dots[j // 4, i // 2] |= _DOTS[j % 4, i % 2]
                     colour[j // 4, i // 2] = colours[name]
     text = Text(no_wrap=True)
+    labels = {height - 1: "0", 0: number(top, 3)}
     for row in range(height):
-        label = number(top, 3) if row == 0 else "0" if row == height - 1 else ""
+        label = labels.get(row, "")
         text.append(f"{label:>{_LABEL}}│", style="dim")
         for letter, style in zip(dots[row], colour[row], strict=True):
             text.append(chr(0x2800 + letter) if letter else " ", style=style)
         text.append("\n")
     text.append(" " * _LABEL + "└" + "─" * columns + "\n", style="dim")
-    ends = f"{first:,}", f"{last:,} rounds{', log' if log_t else ''}"
+    unit = "rounds, log" if log_t else "rounds"
+    ends = f"{first:,}", f"{last:,} {unit}"
     text.append(" " * (_LABEL + 1) + ends[0] + " " + ends[1].rjust(columns - len(ends[0]) - 1), style="dim")
     return text
 

@@ -54,7 +54,7 @@ class Look:
         return by_environment(self.log.cells)
 
     def head(self) -> str:
-        """One line: how far the run is."""
+        """Return the progress of the run in one line."""
         asked = sum(facts.replications for facts in self.log.cells)
         return f"{self.status}: {self.done:,} of {count(asked, 'replication')} in {count(len(self.log.cells), 'cell')}"
 
@@ -66,7 +66,9 @@ def watch(run: str | Path, *, pause: float = 2.0) -> None:
     looks = _looks(run, pause)
     last = None
     try:
-        for now in _drawn(console, looks) if drawn else looks:
+        if drawn:
+            looks = _drawn(console, looks)
+        for now in looks:
             if not drawn and (last is None or (now.done, now.status) != (last.done, last.status)):
                 _say(now)
             last = now
@@ -114,7 +116,7 @@ def _drawn(console: Console, looks: Iterator[Look]) -> Iterator[Look]:
 
 
 def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
-    """As many environments as fit, with their curves; page by page where more are there.
+    """Render as many environments as fit, with their curves; page by page if there are more.
 
     Args:
         now: The run.
@@ -129,7 +131,10 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     pages = -(-len(groups) // fit)
     shown = groups[page % pages * fit :][:fit]
     lines = max(4, min(16, (height - 2) // fit - most_agents - 3))
-    parts: list[Text] = [Text(now.head() + (f"; environments page by page, {len(groups)} in all" if pages > 1 else ""))]
+    head = now.head()
+    if pages > 1:
+        head += f"; environments page by page, {len(groups)} in all"
+    parts: list[Text] = [Text(head)]
     for environment, cells in shown:
         parts += [rich_line(environment, "bold"), *_panel(now, cells, min(width, 100), lines)]
     return Group(*parts)
@@ -151,7 +156,9 @@ def _panel(now: Look, cells: list[CellInfo], width: int, height: int) -> Iterato
 
 
 def _state(facts: CellInfo, curve: Curve) -> str:
-    reached = "no replication yet" if not curve.replications else number(float(curve.mean[-1]))
+    reached = "no replication yet"
+    if curve.replications:
+        reached = number(float(curve.mean[-1]))
     if curve.replications > 1:
         reached += f" ± {number(float(curve.half_width[-1]), 2)}"
     return f"{facts.agent}  {reached}  ({curve.replications:,} of {facts.replications:,})"

@@ -18,10 +18,12 @@ def pair_line(pair: Mapping[str, Any]) -> str:
     """
     agent, other = pair["agent"], pair["other"]
     noun = "replication" if pair["replications"] == 1 else "replications"
-    pairs = pair["pairs"] or f"{whole(pair['replications'])} {'paired' if pair['paired'] else 'unpaired'} {noun}"
+    design = "paired" if pair["paired"] else "unpaired"
+    pairs = pair["pairs"] or f"{whole(pair['replications'])} {design} {noun}"
     if pair["replications"] < 2:
         return f"{agent} and {other} cannot be compared: {pairs}"
-    when = pair["when"] or f"{'T' if pair['at_horizon'] else 't'} = {whole(pair['t'])}"
+    letter = "T" if pair["at_horizon"] else "t"
+    when = pair["when"] or f"{letter} = {whole(pair['t'])}"
     what = f"{pair['column']} at {when}"
     if math.isnan(pair["gain"]):
         return f"{agent} and {other} cannot be compared: {what} is NaN or infinite in some replications; {pairs}"
@@ -31,7 +33,8 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         return f"{agent} and {other} are equal: the same {what} throughout; {pairs}"
     by = f"{_gain(pair['gain'], pair['low'], pair['high'])} {what}; {p_value(pair['p_holm'])}, {pairs}"
     if pair["separated"]:
-        return f"{agent} is {'better' if pair['judged'] else 'lower'} than {other} by {by}"
+        relation = "better" if pair["judged"] else "lower"
+        return f"{agent} is {relation} than {other} by {by}"
     if math.isinf(pair["replications_90"]):
         return f"{agent} and {other} are not separated: difference {by}"
     for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
@@ -57,7 +60,7 @@ def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
 
 
 def sequential_note(alpha: float, fewest: int) -> str:
-    """How far the verdicts of a sequential test can be trusted.
+    """Return the note on the error rate of a sequential test.
 
     Args:
         alpha: Bound on the probability of any wrong claim.
@@ -73,7 +76,7 @@ def sequential_note(alpha: float, fewest: int) -> str:
 
 
 def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
-    """What a neural run says of the variant that its claim is about.
+    """Return the sentence that compares the variant of a neural run's claim with its reference.
 
     Args:
         about: Label of the variant.
@@ -90,7 +93,8 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
         return f"{about} and {other} cannot be compared by {metric}"
     if gain["separated"]:
         by = _gain(abs(mean), *sorted((abs(low), abs(high))))
-        return f"{about} is {'better' if mean > 0 else 'worse'} than {other} by {by} {metric}"
+        relation = "better" if mean > 0 else "worse"
+        return f"{about} is {relation} than {other} by {by} {metric}"
     if mean == low == high == 0:
         return f"{about} and {other} have the same {metric} throughout"
     return f"{about} and {other} are not separated: difference {_gain(mean, low, high)} {metric}"
@@ -138,4 +142,6 @@ def gain_text(gain: Mapping[str, Any]) -> str:
 
 def _gain(gain: float, low: float, high: float) -> str:
     middle, lower, upper = with_error(gain, low, high)
-    return f"{middle} (no interval)" if math.isnan(low) else f"{middle} [{lower}, {upper}]"
+    if math.isnan(low):
+        return f"{middle} (no interval)"
+    return f"{middle} [{lower}, {upper}]"

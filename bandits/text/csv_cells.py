@@ -9,7 +9,9 @@ def csv_cell(value: object) -> object:
     """Put an apostrophe before text that begins like a formula and is no number: spreadsheets show it as it is."""
     if not isinstance(value, str):
         return value
-    return f"'{visible(value)}" if value[:1] in tuple("=+-@") and not _is_number(value) else visible(value)
+    if value[:1] in tuple("=+-@") and not _is_number(value):
+        return f"'{visible(value)}"
+    return visible(value)
 
 
 def _is_number(text: str) -> bool:

@@ -41,20 +41,30 @@ def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
     shared: dict[str, list[str]] = {}
     for name, inside in taken:
         alike = [parts for other, parts in taken if other == name]
-        common = [part for part in inside if all(part in parts for parts in alike)] if len(alike) > 1 else []
+        common = [part for part in inside if len(alike) > 1 and all(part in parts for parts in alike)]
         shared[name] = common
         own.append([part for part in inside if part not in common])
     one_name = len(shared) == 1 and len(labels) > 1
-    short = [
-        ", ".join(inside) or name if one_name else f"{name}({', '.join(inside)})" if inside else name
-        for (name, _), inside in zip(taken, own, strict=True)
-    ]
+    if one_name:
+        short = [", ".join(inside) or name for (name, _), inside in zip(taken, own, strict=True)]
+    else:
+        short = [as_call(name, inside) for (name, _), inside in zip(taken, own, strict=True)]
     if len(set(short)) < len(set(labels)):
         return list(labels), []
     if one_name:
         (name,) = shared
-        return short, [f"All are {name}({', '.join(shared[name])})." if shared[name] else f"All are {name}."]
+        return short, [f"All are {as_call(name, shared[name])}."]
     return short, [f"All of {name}: {', '.join(common)}." for name, common in shared.items() if common]
+
+
+def prefixed(subject: str, text: str) -> str:
+    """Return "subject: text", or the text alone if the subject is empty."""
+    return f"{subject}: {text}" if subject else text
+
+
+def as_call(name: str, arguments: Sequence[str]) -> str:
+    """Return a label such as ``ucb1(c=2, tie=random)``; the bare name if there are no arguments."""
+    return f"{name}({', '.join(arguments)})" if arguments else name
 
 
 def wrapped(label: str, width: int) -> str:

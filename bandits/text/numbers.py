@@ -35,22 +35,24 @@ def interval(low: float, high: float, digits: int = 4) -> str:
 
 def count_text(count: float) -> str:
     """A mean of counts: whole where it is, else without zeros at the end."""
-    return f"{count:,.0f}" if count == round(count) else re.sub(r"(\.\d*[1-9])0+$", r"\1", number(count))
+    if count == round(count):
+        return f"{count:,.0f}"
+    return re.sub(r"(\.\d*[1-9])0+$", r"\1", number(count))
 
 
 def interval_note(summary: pd.DataFrame) -> str:
-    """What the intervals of a neural run are for."""
+    """Return the note that explains the intervals of a neural run."""
     if not summary["shared"].any():
         return "Intervals are for the mean over replications (Student's t)."
     most = int(summary["networks"].max())
+    caveat = "With one network, they say nothing about other networks."
+    if most > 1:
+        caveat = (
+            f"With {most} networks, intervals are wide if networks differ, and their coverage is slightly below 95 %."
+        )
     return (
         "Intervals are for the mean over items and networks, if these are shared (crossed bootstrap, with the width of "
-        "Student's t). "
-        + (
-            f"With {most} networks, intervals are wide if networks differ, and their coverage is slightly below 95 %."
-            if most > 1
-            else "With one network, they say nothing about other networks."
-        )
+        f"Student's t). {caveat}"
     )
 
 
@@ -90,7 +92,7 @@ def rate_text(rate: float) -> str:
 
 
 def for_json(value: Any) -> Any:
-    """The same data with None for NaN and infinities, which JSON lacks, and lists for tuples."""
+    """Convert nested data for JSON: NaN and infinities become None, and tuples become lists."""
     if isinstance(value, dict):
         return {name: for_json(entry) for name, entry in value.items()}
     if isinstance(value, tuple | list):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from .labels import wrapped
 from .terminal import rich_line, say
@@ -76,7 +76,8 @@ def print_table(
     room = console.width - 3 - sum(3 + max(_width(heads[i]), width) for i, width in widths.items())
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
     for i, head in enumerate(heads):
-        table.add_column(head, justify="right" if i in widths else "left", overflow="fold", min_width=widths.get(i))
+        justify: Literal["left", "right"] = "right" if i in widths else "left"
+        table.add_column(head, justify=justify, overflow="fold", min_width=widths.get(i))
     for name, *others in cells:
         if 0 not in widths and _width(name) > room and "\n" not in name.plain:
             name = Text(wrapped(name.plain, max(16, room)))

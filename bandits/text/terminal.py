@@ -29,7 +29,7 @@ def remark(text: object) -> None:
 
 def hand_over(text: str) -> None:
     """Print text for programs to stdout as it is, such as CSV or LaTeX, made safe by what wrote it."""
-    print(text, end="" if text.endswith("\n") else "\n")
+    print(text.removesuffix("\n"))
 
 
 def print_json(data: object) -> None:
@@ -38,7 +38,7 @@ def print_json(data: object) -> None:
 
 
 def rich_line(text: str, style: str = "") -> Text:
-    """One safe line for tables and bars of rich, in which it reads no markup."""
+    """Return a text as one line for rich, with control characters escaped and markup not interpreted."""
     from rich.text import Text
 
     return Text(one_line(text), style=style)

@@ -20,7 +20,7 @@ def count(n: int, noun: str) -> str:
 
 
 def duration(seconds: float) -> str:
-    """So long, in the unit that suits: 40 s, 12 minutes, 5 hours, 12 days."""
+    """Format a duration in a suitable unit: 40 s, 12 minutes, 5 hours, 12 days."""
     for unit, length in (("days", 86_400), ("hours", 3600), ("minutes", 60)):
         if seconds >= 2 * length:
             return f"{seconds / length:,.0f} {unit}"
@@ -28,7 +28,7 @@ def duration(seconds: float) -> str:
 
 
 def file_size(n: float) -> str:
-    """So many bytes, in the unit that suits: 40 kB, 12 MB, 1.3 TB."""
+    """Format a number of bytes in a suitable unit: 40 kB, 12 MB, 1.3 TB."""
     for unit, length in (("TB", 1e12), ("GB", 1e9), ("MB", 1e6)):
         if n >= length:
             return f"{n / length:,.3g} {unit}"

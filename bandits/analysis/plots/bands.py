@@ -39,7 +39,7 @@ def check_band(kind: str) -> None:
 
 
 def explained(what: str, kind: str, n: int, marks: str = "bands") -> str:
-    """What a figure shows, and what its bands mean, for its title: "Mean regret; bands: 95 % intervals ...".
+    """Return a title that names the quantity and its bands: "Mean regret; bands: 95 % intervals ...".
 
     Args:
         what: The quantity, such as "regret".
@@ -49,7 +49,9 @@ def explained(what: str, kind: str, n: int, marks: str = "bands") -> str:
     """
     middle, span = BANDS[kind]
     over = count(n, "replication")
-    return f"{middle} {what}; {marks}: {span.format(n=over)}" if span and n > 1 else f"{middle} {what} over {over}"
+    if span and n > 1:
+        return f"{middle} {what}; {marks}: {span.format(n=over)}"
+    return f"{middle} {what} over {over}"
 
 
 def over_time(opened: Log, facts: CellInfo, kind: str, column: str | None = None) -> Band:
@@ -68,17 +70,20 @@ def sample(opened: Log, facts: CellInfo, kind: str, column: str, at: int | None)
 
 
 def scaled(band: Band, factor: FloatArray | float) -> Band:
-    """The same in another unit; a negative factor turns it over."""
+    """Multiply a band by a factor; a negative one swaps its ends."""
     low, high = band.low * factor, band.high * factor
     return replace(band, middle=band.middle * factor, low=np.minimum(low, high), high=np.maximum(low, high))
 
 
 def at_round(values: FloatArray, kind: str) -> tuple[Any, Any, Any]:
     """Middle, lower and upper end of values over replications, (R,) or (R, G); NaN where there is no end."""
-    band = band_of(np.arange(values.shape[-1]), values, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
-    nothing = np.full_like(band.middle, np.nan)
-    ends = [np.where(np.isfinite(end), end, np.nan) for end in (band.low, band.high)]
-    return band.middle, *([nothing, nothing] if kind == "none" else ends)
+    rounds = np.arange(values.shape[-1])
+    if kind == "none":
+        middle = band_of(rounds, values, "t").middle
+        return middle, np.full_like(middle, np.nan), np.full_like(middle, np.nan)
+    band = band_of(rounds, values, kind)  # type: ignore[arg-type]  # a kind with an interval
+    low, high = (np.where(np.isfinite(end), end, np.nan) for end in (band.low, band.high))
+    return band.middle, low, high
 
 
 def draw_level(panel: Any, values: FloatArray, kind: str, i: int, label: str) -> float:

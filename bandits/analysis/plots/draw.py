@@ -101,7 +101,9 @@ def draw(
         raise BadParameter(
             f"unknown kind of figure '{kind}'.{did_you_mean(kind, KINDS)} Choose from: {', '.join(KINDS)}."
         )
-    options = {"log": None if log == "auto" else log, "band": band, "at": at, "reference": reference}
+    options: dict[str, Any] = {"band": band, "at": at, "reference": reference}
+    if log != "auto":
+        options = {"log": log} | options
     options |= {"against": against, "column": column}
     chosen = {name: value for name, value in options.items() if value is not None}
     for name in chosen:

@@ -99,7 +99,8 @@ def save_kinds(
         BadParameter: No kind asked for takes one of the choices, or several figures would go into one file.
         NotLogged: The run does not hold a kind that was asked for by name, or none at all.
     """
-    names = list(dict.fromkeys(kinds_for(opened) if "all" in kinds else kinds))
+    wanted = kinds_for(opened) if "all" in kinds else kinds
+    names = list(dict.fromkeys(wanted))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
@@ -221,7 +222,7 @@ def _file(
     against: str | None,
     column: str | None,
 ) -> Path:
-    """Where a figure goes."""
+    """Return the path of a figure: ``out``, a file in that folder, or one in the run's folder ``figures``."""
     about = "" if against is None else f"-against-{_file_name(against)}"
     if column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
@@ -229,7 +230,8 @@ def _file(
     if out is None:
         if opened.folder is None or not opened.folder.is_local:
             raise UsageError(f"{run} is not a single local run folder: give the path of the figure with --out")
-        root = opened.folder.path if "://" in opened.folder.place else Path(opened.folder.place)
+        is_uri = "://" in opened.folder.place
+        root = opened.folder.path if is_uri else Path(opened.folder.place)
         return root / "figures" / name
     file = Path(out)
     if not file.suffix:

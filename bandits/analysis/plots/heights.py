@@ -52,7 +52,7 @@ def limit_height(
 def height_of(
     curves: Mapping[str, FloatArray], theory: Mapping[str, float] | None = None, least: float = 0.0
 ) -> tuple[float, list[str]]:
-    """Where an axis ends above every curve but those that dwarf the others, and which leave it, with their last values.
+    """Return an axis limit that ignores outlying curves, and the names and last values of those that exceed it.
 
     It ends above five times the lower quartile: with several poor agents a median would be one of them. The theory is
     in view unless it doubles the height. The report's script does the same (a test compares them).
@@ -62,9 +62,12 @@ def height_of(
     bound = max(theory.values(), default=0.0)
     near = max(5.0 * float(np.quantile(list(last.values()), 0.25)), 2.0 * bound)
     inside = max(float(np.nanmax(curve)) for name, curve in curves.items() if last[name] <= near)
-    top = max(1.08 * (max(inside, bound) if bound <= 2.0 * inside else inside), least)
-    leaving = [f"{name}\u00a0{number(value, 3)}" for name, value in (last | dict(theory)).items() if value > top > 0]
-    return (top if top > 0 else 1.0), leaving
+    if bound <= 2.0 * inside:
+        inside = max(inside, bound)
+    top = max(1.08 * inside, least)
+    if not top > 0:
+        return 1.0, []
+    return top, [f"{name}\u00a0{number(value, 3)}" for name, value in (last | dict(theory)).items() if value > top]
 
 
 def _coinciding(curves: Mapping[str, FloatArray]) -> list[list[str]]:
@@ -78,7 +81,8 @@ def _annotate(panel: Any, notes: Sequence[str], wide: float, below: bool) -> Non
     if not notes:
         return
     size = current().sizes["note"]
-    columns = 1 if (place := panel.get_subplotspec()) is None else place.get_gridspec().ncols
+    place = panel.get_subplotspec()
+    columns = 1 if place is None else place.get_gridspec().ncols
     inches = panel.figure.figure.get_figwidth() / columns
     width = int((9.5 * 8 / size * current().narrow * inches - 4) * wide)
     text = plain_text(

@@ -31,6 +31,14 @@ def not_shown(reasons: Mapping[str, str]) -> str:
     return "; ".join(f"{environment} ({reason})" for environment, reason in reasons.items())
 
 
+def default_columns(panels: int) -> int:
+    """Return the number of panels in a row of a figure that has so many in all."""
+    for columns in (1, 2, 3):
+        if panels <= columns**2:
+            return columns
+    return 4
+
+
 @dataclass(frozen=True)
 class Grid:
     """A figure with one panel for each environment.
@@ -79,7 +87,7 @@ class Grid:
                 )
             figure = style.axes[0].figure
             return cls(figure.figure, dict(zip(environments, style.axes, strict=True)), many, names)
-        columns = columns or (1 if many == 1 else 2 if many <= 4 else 3 if many <= 9 else 4)
+        columns = columns or default_columns(many)
         if style.width is not None:
             columns = min(columns, max(1, int(style.width / 2.2)))
         columns = -(-many // -(-many // columns))  # no emptier last row than need be
@@ -90,7 +98,8 @@ class Grid:
         width = style.width or max(wide * columns, 7.2)
         legend_rows = -(-len(names) // _legend_columns(names, width))
         legend = 0.22 * style.sizes["legend"] / 9 * legend_rows
-        figure = Figure(figsize=(width, high * rows + legend + (0.6 if style.titled else 0.2)), layout="constrained")
+        title = 0.6 if style.titled else 0.2
+        figure = Figure(figsize=(width, high * rows + legend + title), layout="constrained")
         axes = figure.subplots(rows, columns, squeeze=False).ravel()
         for panel in axes[many:]:
             panel.set_visible(False)
@@ -167,7 +176,7 @@ def _wrapped_title(text: str, width: int) -> list[str]:
 
 
 def _legend_columns(names: Sequence[str], width: float) -> int:
-    """As many columns as fit: about 12 letters of 9 points to the inch, and room for the handles."""
+    """Return the most columns of a legend that fit: about 12 letters of 9 points to the inch, and the handles."""
     letters = current().letters(9, "legend") * width
     fitting = [n for n in range(2, min(6, len(names)) + 1) if _letters_of(names, n) <= letters]
     return max(fitting, default=1)
@@ -182,17 +191,22 @@ def _letters_of(names: Sequence[str], columns: int) -> int:
 
 
 def axis_name(column: str, facts: CellInfo) -> str:
-    """What an axis shows of a log column."""
+    """Return the axis label for a log column."""
     if column == "optimal":
         return "share of optimal actions"
-    name = f"cumulative {column}" if column in ("regret", "reward") else column.replace("_", " ")
+    name = column.replace("_", " ")
+    if column in ("regret", "reward"):
+        name = f"cumulative {name}"
     return name if facts.n_learners is None else f"{name} of all learners"
 
 
 def moment(cells: Iterable[CellInfo], at: int | None, word: str = "at") -> str:
     """The round that a figure shows, such as " at T = 1,000"; empty where cells have different ones."""
     rounds = {facts.checkpoint(at) for facts in cells}
-    return f" {word} {'T' if at is None else 't'} = {max(rounds):,}" if len(rounds) == 1 else ""
+    if len(rounds) != 1:
+        return ""
+    letter = "T" if at is None else "t"
+    return f" {word} {letter} = {max(rounds):,}"
 
 
 def time_axis(panel: Any, t: IntArray, logarithmic: bool) -> None:
@@ -208,8 +222,17 @@ def plain_logarithms(axis: Any, low: float, high: float) -> None:
     """Label a logarithmic axis with plain numbers, on a short one also at 2 and 5."""
     if high < 1e6 and low >= 1e-3:
         axis.set_major_formatter("{x:,g}")
-        short = high < (1000 if high < 10_000 else 100) * low
-        axis.set_minor_formatter(lambda x, _: f"{x:,g}" if short and f"{x:.0e}"[0] in "25" else "")
+        widest = 1000 if high < 10_000 else 100  # longer labels need more room
+        if high < widest * low:
+            axis.set_minor_formatter(label_2_and_5)
+        else:
+            axis.set_minor_formatter("")
+
+
+def label_2_and_5(tick: float, _position: int) -> str:
+    """Format the minor ticks of a logarithmic axis: only those at 2 and 5 times a power of ten get a label."""
+    leading_digit = f"{tick:.0e}"[0]
+    return f"{tick:,g}" if leading_digit in "25" else ""
 
 
 def log_axes(log: str, auto: str, impossible: Mapping[str, str] | None = None) -> tuple[bool, bool]:

@@ -125,7 +125,8 @@ def using(name: str = "default", width: str | None = None, *, math: bool = False
 
     if name not in STYLES:
         raise BadParameter(f"style must be {' or '.join(STYLES)}, got '{name}'.{did_you_mean(name, STYLES)}")
-    style = replace(STYLES[name], math=math, axes=None if ax is None else _axes(ax))
+    axes = None if ax is None else _axes(ax)
+    style = replace(STYLES[name], math=math, axes=axes)
     if width is not None:
         if style.width is None:
             raise BadParameter(f"width needs style publication, got style '{name}'")
@@ -148,8 +149,9 @@ def _axes(ax: Any) -> tuple[Any, ...]:
 
 
 def _inches(width: str) -> float:
-    length = re.fullmatch(r"(\d+(?:\.\d+)?)\s*(in|mm|cm|pt)", width)
-    inches = _WIDTHS.get(width) or (float(length[1]) * _UNITS[length[2]] if length else 0.0)
+    inches = _WIDTHS.get(width, 0.0)
+    if length := re.fullmatch(r"(\d+(?:\.\d+)?)\s*(in|mm|cm|pt)", width):
+        inches = float(length[1]) * _UNITS[length[2]]
     if not 2 <= inches <= 20:
         raise BadParameter(
             f"width must be one-column (3.5 in), two-column (7.2 in) or a length of 2 to 20 inches such as 120mm, "
@@ -172,10 +174,12 @@ def bar_style(i: int) -> dict[str, Any]:
 
 def marker(i: int) -> dict[str, Any]:
     """Marker of the i-th agent; in print every other seven are hollow."""
-    style = current()
-    hollow = style.marked and i // len(_MARKERS) % 2 == 1
-    small = {"markersize": 3.2, "markeredgewidth": 0.7} if style.marked else {}
-    return {"marker": _MARKERS[i % len(_MARKERS)], **small, **({"markerfacecolor": "white"} if hollow else {})}
+    look: dict[str, Any] = {"marker": _MARKERS[i % len(_MARKERS)]}
+    if current().marked:
+        look |= {"markersize": 3.2, "markeredgewidth": 0.7}
+        if i // len(_MARKERS) % 2 == 1:
+            look["markerfacecolor"] = "white"
+    return look
 
 
 def wrapped(text: str, width: int) -> str:

@@ -23,7 +23,9 @@ def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
     """The environment's bound, and those beside it; none for another log column than regret."""
     if column != "regret":
         return []
-    return [*([] if facts.bound is None else [facts.bound]), *facts.more_bounds]
+    if facts.bound is None:
+        return list(facts.more_bounds)
+    return [facts.bound, *facts.more_bounds]
 
 
 def stationary(bound: Bound | None) -> bool:
@@ -32,7 +34,7 @@ def stationary(bound: Bound | None) -> bool:
 
 
 def bound_line(label: str, k: int = 0) -> dict[str, Any]:
-    """How the line of an environment's k-th bound looks."""
+    """Return the line style of an environment's k-th bound."""
     return {
         "color": "black",
         "linestyle": _DASHES[k % len(_DASHES)],
@@ -48,7 +50,9 @@ def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     round call it ``t="T"``.
     """
     name = _FORMER_NAMES.get(bound.name, bound.name)
-    return f"{name} (asymptotic)" + (f", C{'′' * k} ln {t}" if stationary(bound) else "")
+    if stationary(bound):
+        return f"{name} (asymptotic), C{'′' * k} ln {t}"
+    return f"{name} (asymptotic)"
 
 
 def upper_name(agent: str) -> str:
@@ -57,7 +61,7 @@ def upper_name(agent: str) -> str:
 
 
 def upper_line(agent: str, i: int) -> dict[str, Any]:
-    """How the line of the i-th agent's guarantee looks: thin, in the agent's colour, with dashes that no agent has."""
+    """Return the line style of the i-th agent's upper bound: thin, in its colour, with dashes that no agent has."""
     look = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * current().line}
     return line_style(i) | look | {"label": plain_text(upper_name(agent))}
 
@@ -73,7 +77,7 @@ def constants(bounds: Sequence[Bound]) -> str:
 
 
 def no_ratio(facts: CellInfo) -> str:
-    """Why regret has no ratio to the bound, or nothing."""
+    """Return the reason why regret has no ratio to the bound; empty if it has one."""
     if facts.bound is None:
         return "no bound is known"
     late = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]

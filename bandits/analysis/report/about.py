@@ -51,7 +51,9 @@ def about_agents(cells: Sequence[CellInfo]) -> Html:
     if not items:
         return Html()
     listed = html("<ul class=about>{items}</ul>", items=joined(items))
-    return listed if len(items) <= MOST_UNFOLDED else fold(f"The {len(items)} algorithms", listed)
+    if len(items) > MOST_UNFOLDED:
+        return fold(f"The {len(items)} algorithms", listed)
+    return listed
 
 
 def _agent_summary(facts: CellInfo) -> str:

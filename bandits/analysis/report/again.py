@@ -14,7 +14,7 @@ from .tables import facts_table
 
 
 def again(facts: Mapping[str, Any], path: str) -> list[Html]:
-    """How to run it again, and where it came from."""
+    """Return the sections on how to reproduce a run, and on its provenance."""
     provenance = {
         name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
     }
@@ -35,7 +35,7 @@ def again(facts: Mapping[str, Any], path: str) -> list[Html]:
 
 
 def again_each(paths: Sequence[str]) -> list[Html]:
-    """The same for several runs that are read as one."""
+    """Return the section on how to reproduce several runs that are read as one."""
     return [
         html(
             "<section id=again><h2>How to run it again</h2><p>This page joins {n} runs. The report of each says how "
@@ -47,7 +47,7 @@ def again_each(paths: Sequence[str]) -> list[Html]:
 
 
 def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
-    """What to do, and the lines that do it.
+    """Return the steps that reproduce a run, each as a description and its commands.
 
     Args:
         facts: What run.json holds.
@@ -56,7 +56,9 @@ def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
     steps = []
     if facts.get("commit"):
         commit, changed, _ = str(facts["commit"]).partition("-dirty")
-        what = "The code that ran, but for changes that were not committed" if changed else "The code that ran"
+        what = "The code that ran"
+        if changed:
+            what += ", but for changes that were not committed"
         steps.append((what, f"git checkout {shlex.quote(commit)}"))
     if isinstance(seeds := facts["experiment"].get("seed"), str):
         what = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
@@ -84,9 +86,11 @@ def _by_name(declaration: Mapping[str, Any]) -> str | None:
         return None
     if options is None:
         return None
-    flags = [
-        f"--{option}" if value is True else f"--{option} {shlex.quote(str(value))}" for option, value in options.items()
-    ]
+    flags = []
+    for option, value in options.items():
+        flags.append(f"--{option}")
+        if value is not True:
+            flags.append(shlex.quote(str(value)))
     return " ".join([f"bandits run {name}", *flags])
 
 
@@ -94,7 +98,10 @@ def _space(tuned: Mapping[str, Any]) -> str:
     """The further arguments of `tune` for a search over ranges."""
     if "space" not in tuned:
         return ""
-    space = {name: tuple(one.values()) if isinstance(one, dict) else one for name, one in tuned["space"].items()}
+    space = dict(tuned["space"])
+    for name, values in space.items():
+        if isinstance(values, dict):  # a range, stored as its low and high end
+            space[name] = tuple(values.values())
     return f", Settings(workers={tuned['width']}), space={space!r}"
 
 
@@ -106,7 +113,8 @@ def _from_file(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
         player = f"agent({tuned['player']['name']!r}, **{tuned['player']['parameters']!r})"
         lines += ["from bandits import agent", "from bandits.applications.tuning.trials import tune"]
         play = f"tune(declared, {tuned['metric']!r}, {tuned['budget']}, {player}, 'again'{_space(tuned)})"
-        lines += ["from bandits.scheduler.settings import Settings"] if "space" in tuned else []
+        if "space" in tuned:
+            lines.append("from bandits.scheduler.settings import Settings")
     if plugins:
         lines += ["from bandits import load_plugin", *(f"load_plugin({path!r})" for path in plugins)]
     lines += ["declared = read_declaration(json.loads(Path('declaration.json').read_text()))"]

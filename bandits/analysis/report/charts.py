@@ -89,5 +89,11 @@ def _style(i: int) -> dict[str, Any]:
 
 def compact(values: FloatArray | Iterable[float], digits: int = 5) -> list[float | int | None]:
     """Numbers with so many significant digits, in few letters; None for what is no finite number."""
-    short = (float(f"{value:.{digits}g}") if math.isfinite(value) else None for value in values)
-    return [int(value) if value is not None and value.is_integer() else value for value in short]
+    return [_rounded(value, digits) for value in values]
+
+
+def _rounded(value: float, digits: int) -> float | int | None:
+    if not math.isfinite(value):
+        return None
+    short = float(f"{value:.{digits}g}")
+    return int(short) if short.is_integer() else short

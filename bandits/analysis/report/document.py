@@ -48,7 +48,7 @@ def json_for_html(data: Any) -> Html:
 
 
 def _visible(data: Any) -> Any:
-    """The same data, with every text as people should see it."""
+    """Escape the control characters in every text of nested data."""
     if isinstance(data, Mapping):
         return {name: _visible(value) for name, value in data.items()}
     if isinstance(data, list):
@@ -74,17 +74,23 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
         more: What stands below.
     """
     experiment = facts["experiment"]
+    status = html("<b>{status}</b>", status=facts["status"])
+    circumstances = ""
+    if facts.get("wall_s"):
+        circumstances += f" in {number(facts['wall_s'], 3)} s"
+    if facts.get("devices"):
+        circumstances += f" on {'; '.join(facts['devices'])}"
+    winner = html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else ""
     return html(
-        "<header><h1>{name}</h1>{outcome}<p>{summary}</p><p>{size}, seed {seed}; status: <b>{status}</b>{took}{where}, "
+        "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
         '{started}. <a href="#again">How to run it again</a></p>{more}</header>',
         name=experiment["name"],
-        outcome=html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else "",
+        winner=winner,
         summary=experiment.get("summary", ""),
         size=size,
         seed=experiment["seed"],
-        status=facts["status"],
-        took=f" in {number(facts['wall_s'], 3)} s" if facts.get("wall_s") else "",
-        where=f" on {'; '.join(facts['devices'])}" if facts.get("devices") else "",
+        status=status,
+        circumstances=circumstances,
         started=facts.get("started", ""),
         more=joined(more),
     )
@@ -111,7 +117,7 @@ def as_list(lines: Sequence[str]) -> Html:
 
 
 def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
-    """What failed and what was skipped, before any result."""
+    """Return the sections on failed cells and skipped files, which stand before any result."""
     failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
     titled = {"Failures": failures, "Skipped, damaged": damaged}
     return [

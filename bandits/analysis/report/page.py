@@ -54,37 +54,44 @@ def build_page(
     data = chart_data(drawn)
     summary = _with_growth_and_chance(opened, summary)
     stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
-    results = [*(_answers(opened) if stopped.any() else []), *_environments(opened, data, summary, stopped)]
+    results = _answers(opened) if stopped.any() else []
+    results += _environments(opened, data, summary, stopped)
+    remarks = [EXPLAINED, *environment_notes(opened.cells), *too_good(summary, opened.cells)]
+    if drawn is not opened:
+        remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
     pictures = images(figures, lacking)
     body = [
         _head(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
         *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
         primer(opened),
         *results,
-        *notes([EXPLAINED, *environment_notes(opened.cells), *too_good(summary, opened.cells)]),
-        *notes([] if drawn is opened else [f"Figures show the best {MOST_AGENTS} agents."]),
+        *notes(remarks),
         *_sequential(opened),
         *_left_out(facts),
-        *([section("More figures", *pictures)] if pictures else []),
-        *(again(facts, paths[0]) if len(runs) == 1 else again_each(paths)),
     ]
+    if pictures:
+        body.append(section("More figures", *pictures))
+    body += again(facts, paths[0]) if len(runs) == 1 else again_each(paths)
     return document(facts["experiment"]["name"], joined(body, "\n"), data)
 
 
 def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], contenders: pd.DataFrame) -> Html:
-    """Who won among the agents that play to the end, what was run, and the tools of the curves."""
+    """Return the header: the winner among agents that play to the end, the size of the run, and the toolbar."""
     chances = {
         str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
         for environment, rows in contenders.dropna(subset="chance_best_mean").groupby("environment", sort=False)
     }
     replications, horizon = (max(getattr(cell, name) for cell in opened.cells) for name in ("replications", "horizon"))
     links = joined(html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments))
+    navigation = Html()
+    if len(environments) > 1:
+        navigation = html("<nav aria-label=environments>{links}</nav>", links=links)
     top = header(
         facts,
         who_won(chances, opened.column()),
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
         f"{count(len(opened.agent_labels), 'agent')}, {count(len(environments), 'environment')}",
-        html("<nav aria-label=environments>{links}</nav>", links=links) if len(environments) > 1 else Html(),
+        navigation,
         Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
     )
     return joined([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
@@ -116,7 +123,9 @@ def _environments(opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, s
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]
         mine = summary["environment"] == name
-        rows = summary[mine & ~stopped if (mine & ~stopped).any() else mine]
+        rows = summary[mine & ~stopped]
+        if rows.empty:  # all its agents stop early
+            rows = summary[mine]
         first = rows.iloc[0]
         played = rows[rows["replications"] > 0]
         order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()

@@ -25,20 +25,19 @@ def search_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: 
     tables = [table(["#", *heads], numbered[:TOP])]
     if len(rows) > TOP:
         tables.append(fold(f"The other {len(rows) - TOP:,}", table(["#", *heads], numbered[TOP:])))
-    return [
-        header(facts, settings, size, html("<p>{value}</p>", value=value)),
-        *trouble(facts, opened.damaged),
-        *([_best(opened, trials[0])] if trials and trials[0].is_best else []),
-        *figures,
-        section("Ranking", *tables),
-    ]
+    parts = [header(facts, settings, size, html("<p>{value}</p>", value=value)), *trouble(facts, opened.damaged)]
+    if trials and trials[0].is_best:
+        parts.append(_best(opened, trials[0]))
+    return [*parts, *figures, section("Ranking", *tables)]
 
 
 def _best(opened: NeuralLog, best: Ranked) -> Html:
     """All parameters and metrics of the winner, and where its files are."""
     facts = best.facts
     metrics = {name: number(float(opened.values(facts, name)[2].mean())) for name in opened.metrics(facts)}
-    files = {"files": shlex.quote(f"{facts.run}/best")} if opened.files(facts.cell) else {}
-    rest = ", ".join(f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings)
-    lines = [*best.settings.items(), *metrics.items(), *files.items(), *([("other parameters", rest)] if rest else [])]
+    lines = [*best.settings.items(), *metrics.items()]
+    if opened.files(facts.cell):
+        lines.append(("files", shlex.quote(f"{facts.run}/best")))
+    if rest := ", ".join(f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings):
+        lines.append(("other parameters", rest))
     return section("Best trial", joined([facts_table(lines), *notes([selection_note(best)])]))

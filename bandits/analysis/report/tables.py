@@ -84,6 +84,9 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
             lines=_lines(pairs),
         )
     better, worse = _signs(pairs[0])
+    how = "paired, on shared noise"
+    if not all(pair.paired for pair in pairs):
+        how = "without pairs where noise differs"
     return html(
         "<div class=comparison><div class=wide><table class=matrix>"
         "<thead><tr><th scope=col>row − column</th>{heads}</tr></thead><tbody>{body}</tbody></table></div>"
@@ -100,7 +103,7 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
         what=pairs[0].column,
         better=better,
         worse=worse,
-        how="paired, on shared noise" if all(pair.paired for pair in pairs) else "without pairs where noise differs",
+        how=how,
         separated=sum(pair.separated for pair in pairs),
         all=len(pairs),
         alpha=f"{pairs[0].alpha:g}",
@@ -126,7 +129,7 @@ def _matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[
 
 
 def _signs(pair: Comparison) -> tuple[str, str]:
-    """Of the difference where the row's agent is better, and where it is worse."""
+    """Return the signs of a difference for a row whose agent is better, and for one whose agent is worse."""
     return ("+", "−") if pair.column in LARGER_IS_BETTER else ("−", "+")
 
 

@@ -41,17 +41,15 @@ def _first(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
 
 
 def _text(text: Text) -> Html:
-    """One text: each word in the shade of its number, which a mouse that rests on it shows."""
+    """Return a text with each word shaded by the step that generated it, which its tooltip shows."""
     numbers = [came for _, came in text]
     first = min(numbers, default=0.0)
     last = max(numbers, default=0.0)
-    words = (
-        html(
-            "<span class=w{shade} title='{came}'>{word}</span>",
-            shade=min(int(SHADES * (came - first) / (last - first)), SHADES - 1) if last > first else 0,
-            came=count_text(came),
-            word=word,
-        )
-        for word, came in text
-    )
+    words = []
+    for word, came in text:
+        shade = 0
+        if last > first:
+            shade = min(int(SHADES * (came - first) / (last - first)), SHADES - 1)
+        span = "<span class=w{shade} title='{came}'>{word}</span>"
+        words.append(html(span, shade=shade, came=count_text(came), word=word))
     return html("<p>{words}</p>", words=joined(words))

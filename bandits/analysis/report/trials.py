@@ -50,7 +50,9 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
     from ..plots.trials.search import draw_curves, draw_settings
     from ..plots.trials.steps import draw_steps
 
-    first = {"curves": draw_curves, "settings": draw_settings} if opened.search else {"quality": draw_quality}
+    first: dict[str, Any] = {"quality": draw_quality}
+    if opened.search:
+        first = {"curves": draw_curves, "settings": draw_settings}
     others = {"pictures": draw_pictures, "differences": draw_gains, "metrics-by-step": draw_steps}
     drawn = {}
     for kind, draw in (first | others).items():
@@ -77,31 +79,37 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     if opened.search:
         top = search_top(opened, facts, _size(facts), _drawn(figures, OPEN))
     else:
+        answer = f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER
         top = [
-            header(facts, f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER, _size(facts)),
+            header(facts, answer, _size(facts)),
             *trouble(facts, opened.damaged),
             _claim(facts["experiment"].get("claim"), outcomes),
             *_drawn(figures, OPEN),
         ]
+    title = "All numbers"
+    if opened.search.get("rungs"):
+        title += " of the trials that were not stopped"
     body = [
         *top,
         *written_texts(opened),
         section(
-            "All numbers of the trials that were not stopped" if opened.search.get("rungs") else "All numbers",
+            title,
             *_folded(opened, comparisons),
             *_drawn(figures, [kind for kind in FIGURES if kind not in OPEN]),
             *_trainings(opened),
         ),
-        *([section("Notes", as_list(facts["notes"]))] if facts.get("notes") else []),
-        *again(facts, path),
     ]
+    if facts.get("notes"):
+        body.append(section("Notes", as_list(facts["notes"])))
+    body += again(facts, path)
     return document(facts["experiment"]["name"], joined(body, "\n"), {})
 
 
 def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
     """The claim of the experiment, and what came out in each task."""
     parts = [html("<p><b>Claim:</b> {claim}</p>", claim=claim)] if claim else []
-    parts += notes([HOW_SURE] if outcomes else [])
+    if outcomes:
+        parts += notes([HOW_SURE])
     if len(outcomes) > 1:
         parts.append(fold("Task by task", as_list([f"{outcome.task}: {outcome.line}" for outcome in outcomes])))
     return html("<section>{parts}</section>", parts=joined(parts))
@@ -113,7 +121,9 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
     for kind in kinds:
         if kind in figures:
             drawn = joined(images({kind: figures[kind]}, [FIGURES[kind]]))
-            parts.append(drawn if kind in OPEN else fold(kind.replace("-", " ").capitalize(), drawn))
+            if kind not in OPEN:
+                drawn = fold(kind.replace("-", " ").capitalize(), drawn)
+            parts.append(drawn)
     return parts
 
 
@@ -125,7 +135,9 @@ def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
         variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
         for variant in opened.variants()
     }
-    metrics, folds, same = summary[~summary["count"].astype(bool)], [], []  # same: what tells no trial from another
+    metrics = summary[~summary["count"].astype(bool)]
+    folds = []
+    same = []  # metrics that tell no trial from another
     for metric in ranked(opened, opened.variants()):
         mine = metrics[metrics["metric"] == metric]
         if len(mine) > 1 and mine.groupby("task")["mean"].nunique().max() <= 1:
@@ -140,12 +152,14 @@ def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
         folds.append(fold(metric, *tables))
     if same:
         folds += notes([f"The same for every trial of a task: {', '.join(same)}."])
-    costs = _counts(summary[summary["count"].astype(bool)])
-    folds += [fold("What it cost", *costs)] if costs else []
+    if costs := _counts(summary[summary["count"].astype(bool)]):
+        folds.append(fold("What it cost", *costs))
     how = (
         f"{interval_note(metrics)} Differences are paired. p-values are corrected by Holm over the comparisons of each "
-        f"metric and task.{' ' + CROSSED_NOTE if any(pair.pairs for pair in comparisons) else ''}"
+        "metric and task."
     )
+    if any(pair.pairs for pair in comparisons):
+        how += f" {CROSSED_NOTE}"
     return folds + notes([*(f"All of {parameters}" for parameters in shared), how])
 
 
@@ -160,13 +174,19 @@ def _metric(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequ
     """A metric of every variant of a task, with its difference to the reference where there is one."""
     reference = reference_of(pairs)
     heads = ["trial", "mean", "95 % interval"]
-    heads += [f"better than {reference} by", "95 % interval", "p (Holm)"] if reference else ["median", "step"]
+    if reference:
+        heads += [f"better than {reference} by", "95 % interval", "p (Holm)"]
+    else:
+        heads += ["median", "step"]
     heads += ["replications", "networks", "s per replication"]
     gains = {} if reference is None else gains_over(pairs, reference)
     body = []
     for row in rows.itertuples():
         cells: list[str] = [number(row.mean), interval(row.low, row.high)]
-        cells += _gain(gains.get(row.trial)) if reference else [number(row.median), f"{row.step:,}"]
+        if reference:
+            cells += _gain(gains.get(row.trial))
+        else:
+            cells += [number(row.median), f"{row.step:,}"]
         body.append((names[row.cell], [*cells, f"{row.replications:,}", row.networks, number(row.seconds, 3)]))
     return html(
         "<h3>{task}</h3>{table}{pairs}", task=task, table=table(heads, body, "results trials"), pairs=_pairs(pairs)
@@ -177,8 +197,12 @@ def _gain(gain: Gain | None) -> list[str]:
     if gain is None:
         return ["reference", "", ""]
     mean, low, high = with_error(gain.mean, gain.low, gain.high)
-    p = "-" if math.isnan(gain.p) else p_value(gain.p).removeprefix("p = ").removeprefix("p ")
-    return [html("<b>{mean}</b>", mean=mean) if gain.separated else mean, f"[{low}, {high}]", p]
+    p = "-"
+    if not math.isnan(gain.p):
+        p = p_value(gain.p).removeprefix("p = ").removeprefix("p ")
+    if gain.separated:
+        mean = html("<b>{mean}</b>", mean=mean)
+    return [mean, f"[{low}, {high}]", p]
 
 
 def _comparisons(opened: NeuralLog) -> list[Comparison]:
@@ -198,7 +222,7 @@ def _pairs(comparisons: Sequence[Comparison]) -> Html:
 
 
 def _counts(rows: pd.DataFrame) -> list[Html]:
-    """What each variant cost: the counts that it logged, which nobody tests."""
+    """Return tables of the counts that each variant logged, such as network calls. Counts are not tested."""
     parts = []
     for task, mine in rows.groupby("task", sort=False):
         means = mine.pivot_table(index="trial", columns="metric", values="mean", sort=False)

@@ -134,7 +134,9 @@ class CellInfo:
     def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
         """Return the lower bound, or another one, at a recorded round; NaN if it is unknown."""
         bound = bound or self.bound
-        return float("nan") if bound is None else float(bound.at(np.array([self.checkpoint(at)]))[0])
+        if bound is None:
+            return float("nan")
+        return float(bound.at(np.array([self.checkpoint(at)]))[0])
 
     def position(self, at: int | None) -> int:
         """Return the position of a round among the checkpoints; see `checkpoint`."""
@@ -194,7 +196,9 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
 def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
     """Seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
     spent = timing.get(cell, {})
-    return float(spent["seconds"] / spent["replications"]) if spent.get("replications") else float("nan")
+    if not spent.get("replications"):
+        return float("nan")
+    return float(spent["seconds"] / spent["replications"])
 
 
 _THEORY = (

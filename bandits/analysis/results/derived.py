@@ -21,7 +21,7 @@ class Derivation(NamedTuple):
 
 
 def derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
-    """How a column of a cell is computed; None if it is read as it is. ``stored`` says which columns the log has.
+    """Return the rule that computes a column of a cell; None for a plain one. ``stored`` tells the log's columns.
 
     - ``optimal`` of a population is stored as a number of learners, and read as their share.
     - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.

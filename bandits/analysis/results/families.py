@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, did_you_mean
+from ...text.labels import as_call
 from .cells import CellInfo, varied
 from .grouping import grouped
 from .records import Records
@@ -30,7 +31,7 @@ class Point:
     facts: CellInfo
 
     def family(self, kind: str) -> str:
-        """What varies: an environment's panel, or an agent's curve."""
+        """Return the label of the sweep that the point is part of: an environment's panel, or an agent's curve."""
         return self.panel if kind == "environment" else self.curve
 
 
@@ -74,12 +75,16 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     if max(map(len, of_family.values()), default=0) < 2:
         only = sorted(set().union(*of_family.values())) if of_family else []
         raise BadParameter(_not_varied(cells, target, kind, parameter, only))
-    points = _joined(points) if kind == "environment" else points
+    if kind == "environment":
+        points = _joined(points)
     fixed = {family for family, values in of_family.items() if len(values) < 2}
-    points = [p if p.family(kind) not in fixed else Point(*_names(p.facts), None, p.facts) for p in points]
+    for i, point in enumerate(points):
+        if point.family(kind) in fixed:
+            points[i] = Point(*_names(point.facts), None, point.facts)
     values = {json.dumps(point.value): point.value for point in points if point.value is not None}
     owners = {point.facts.name_of(kind) for point in points if point.value is not None}
-    sweep = Families(parameter, kind, owners.pop() if len(owners) == 1 else "", points, list(values.values()))
+    owner = owners.pop() if len(owners) == 1 else ""
+    sweep = Families(parameter, kind, owner, points, list(values.values()))
     if sweep.numeric:
         sweep.values.sort()
     return sweep
@@ -187,11 +192,13 @@ def _meant(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
     first, _, parameter = target.partition(".")
     if target in known:
         return first, "", parameter
-    return "environment" if any(facts.environment_name == first for facts in cells) else "agent", first, parameter
+    if any(facts.environment_name == first for facts in cells):
+        return "environment", first, parameter
+    return "agent", first, parameter
 
 
 def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
-    """Where each cell belongs."""
+    """Assign each cell its panel, its curve and its value of the parameter."""
     groups = grouped(cells, lambda facts: facts.name_of(kind))
     apart = {name: _apart(alike, kind, parameter) for name, alike in groups.items() if owner in ("", name)}
     called = {name: _called([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
@@ -202,15 +209,18 @@ def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) ->
         panel, curve = _names(facts)
         if value is not None:
             label = _label(called[name], facts, kind, apart[name])
-            panel, curve = (label, curve) if kind == "environment" else (panel, label)
+            if kind == "environment":
+                panel = label
+            else:
+                curve = label
         points.append(Point(panel, curve, value, facts))
     return points
 
 
 def _apart(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, list[Any] | None]:
-    """What else than the parameter tells cells of one registered name apart.
+    """Return the other parameters in which cells of one registered name differ.
 
-    Of what changes in step with it, as in a joint sweep, all its values: it tells nothing apart.
+    A parameter that changes in step with the swept one, as in a joint sweep, maps to all its values; others to None.
     """
     others = [_settings(facts, kind) for facts in alike]
     apart: dict[str, list[Any] | None] = {}
@@ -224,28 +234,34 @@ def _apart(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, li
 
 
 def _settings(facts: CellInfo, kind: str) -> dict[str, Any]:
-    """All that can tell two cells of one registered name apart."""
+    """Return the parameters, seed and horizon of a cell: all in which two cells of one registered name can differ."""
     return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
 
 
 def _called(labels: Sequence[str], name: str) -> str:
-    """What all labels have before their parameters in brackets, such as a title; else the registered name."""
+    """Return the title that all labels share before their brackets; otherwise the registered name."""
     titles = {label.rpartition("(")[0].strip() for label in labels}
-    return (titles.pop() if len(titles) == 1 else "") or name
+    if len(titles) == 1:
+        return titles.pop() or name
+    return name
 
 
 def _label(name: str, facts: CellInfo, kind: str, apart: Mapping[str, list[Any] | None]) -> str:
     """The name, and whatever tells cells of that name apart."""
     settings = _settings(facts, kind)
     inside = [f"{name}={shown_value(apart[name] or settings[name])}" for name in settings if name in apart]
-    return f"{name}({', '.join(inside)})" if inside else name
+    return as_call(name, inside)
 
 
 def _not_varied(cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]) -> str:
-    """Why there is no curve, and what to do."""
+    """Return the error message for a parameter that no sweep varied."""
     elsewhere = [name for name in _axes(cells) if name != f"{kind}.{parameter}"]
     name = next(facts.name_of(kind) for facts in cells if parameter in facts.parameters_of(kind))
     vary = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
-    much = f"is {values[0]} throughout" if len(values) == 1 else f"takes one value for each {kind}"
-    much = much if values else "is null throughout"
+    if not values:
+        much = "is null throughout"
+    elif len(values) == 1:
+        much = f"is {values[0]} throughout"
+    else:
+        much = f"takes one value for each {kind}"
     return f"{target} {much}: run with --sweep '{name}.{parameter}=[...]' to vary it{vary}"

@@ -19,9 +19,11 @@ if TYPE_CHECKING:
 
 
 def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
-    """Cells, of all or of these, whose agent gives answers."""
-    last = ((facts, facts.horizon) for facts in (log.cells if cells is None else cells) if log.logs(facts, "answer"))
-    return [facts for facts, t in last if log.values(facts, "answer", t)[0].size]
+    """Return the cells whose agents recommend an arm, among the given cells or all."""
+    if cells is None:
+        cells = log.cells
+    logging = (facts for facts in cells if log.logs(facts, "answer"))
+    return [facts for facts in logging if log.values(facts, "answer", facts.horizon)[0].size]
 
 
 def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:
@@ -79,20 +81,21 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
         rows = rows.sort_values("samples")
         bounds = ["-" if np.isnan(fewest) else number(fewest) for fewest in rows["fewest"]]
         title = f"{environment}   best arm, {int(rows['replications'].max()):,} replications"
-        columns = ["agent", "mean samples", "95 % interval", "lower bound", "wrong", "undecided"]
-        if alike := len(set(bounds)) == 1:
-            title += f"; lower bound: {bounds[0]} samples" if bounds[0] != "-" else ""
-            columns.remove("lower bound")
-        body = [
-            [
-                str(row.agent),
-                number(row.samples),
-                interval(row.low, row.high),
-                *([] if alike else [bound]),
-                "-" if np.isnan(row.wrong) else f"{100 * row.wrong:.1f} %",
-                f"{100 * row.undecided:.1f} %",
-            ]
-            for row, bound in zip(rows.itertuples(), bounds, strict=True)
-        ]
-        tables.append(TextTable(title, columns, body))
+        columns = {
+            "agent": [str(agent) for agent in rows["agent"]],
+            "mean samples": [number(samples) for samples in rows["samples"]],
+            "95 % interval": [interval(row.low, row.high) for row in rows.itertuples()],
+            "lower bound": bounds,
+            "wrong": [_percentage(share) for share in rows["wrong"]],
+            "undecided": [_percentage(share) for share in rows["undecided"]],
+        }
+        if len(set(bounds)) == 1:  # say it once, in the title
+            del columns["lower bound"]
+            if bounds[0] != "-":
+                title += f"; lower bound: {bounds[0]} samples"
+        tables.append(TextTable.of(title, columns))
     return tables
+
+
+def _percentage(share: float) -> str:
+    return "-" if np.isnan(share) else f"{100 * share:.1f} %"

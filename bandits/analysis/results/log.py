@@ -81,7 +81,7 @@ class Log(Records):
         return "\n".join([*self._head(), *map(str, tables), *notes])
 
     def _repr_html_(self) -> str:
-        """For a notebook: the table of mean regret (or reward, where that is all that is known), and its curves."""
+        """Return the view for notebooks: the table of mean regret (or reward, if regret is unknown), and its curves."""
         tables, notes = self._glance()
         parts = [html("<p>{line}</p>", line=line) for line in self._head()] + [as_html(table) for table in tables]
         parts += [html("<p><small>{note}</small></p>", note=note) for note in notes]
@@ -105,7 +105,9 @@ class Log(Records):
             tables, notes = leading_tables(self, speed=False)
         except BanditsError as error:
             return [], [str(error)]
-        more = [f"{len(tables) - MOST_TABLES} more environments: see summary()."] if len(tables) > MOST_TABLES else []
+        more = []
+        if len(tables) > MOST_TABLES:
+            more.append(f"{len(tables) - MOST_TABLES} more environments: see summary().")
         return tables[:MOST_TABLES], [*more, *notes]
 
     def plot(self, kind: str = "regret", **choices: Any) -> Figure:
@@ -161,13 +163,16 @@ class Log(Records):
         """
         import pandas as pd
 
-        wanted = None if columns is None else list(dict.fromkeys(["replication", "t", *columns]))
+        wanted = None
+        if columns is not None:
+            wanted = list(dict.fromkeys(["replication", "t", *columns]))
         frames = []
         for facts in self.cells:
             for source in facts.sources:
                 for table in self._reader.rows(replace(facts, pooled=(source,)), wanted):
-                    rows = table if at is None else table.filter(pc.equal(table["t"], facts.checkpoint(at)))
-                    frame = rows.to_pandas()
+                    if at is not None:
+                        table = table.filter(pc.equal(table["t"], facts.checkpoint(at)))
+                    frame = table.to_pandas()
                     if facts.pooled:
                         frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
                     if facts.assignment and "learner" in frame and "bandit" not in frame:
@@ -263,7 +268,9 @@ def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
             cells += read_facts(folder.cells(), facts["timing"], folder.place, facts["streams"])
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
-    return Log(as_one_run(cells, runs) if len(folders) > 1 else cells, Reader(folders, skip_damaged=skip_damaged))
+    if len(folders) > 1:
+        cells = as_one_run(cells, runs)
+    return Log(cells, Reader(folders, skip_damaged=skip_damaged))
 
 
 def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Log:

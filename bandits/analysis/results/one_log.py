@@ -33,7 +33,7 @@ from ...numerics.arrays import FloatArray
 
 
 def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> FloatArray:
-    """One number for each half of the log, (M, C), with the mean of the replications and the error of the log.
+    """Return pseudo-values (M, C), one for each half of the log: their mean is the replications', their error the log's.
 
     Args:
         values: Reward of each replication, (R, C).
@@ -66,6 +66,9 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
 def _in_groups(values: FloatArray, m: int) -> FloatArray:
     """Means of m groups of replications, or each replication in turn where there are fewer: (m, C), with mean 0."""
     n = len(values)
-    means = values[np.arange(m) % n] if n < m else np.stack([values[k::m].mean(axis=0) for k in range(m)])
+    if n < m:
+        means = values[np.arange(m) % n]
+    else:
+        means = np.stack([values[k::m].mean(axis=0) for k in range(m)])
     centred: FloatArray = means - means.mean(axis=0)
     return centred

@@ -96,7 +96,9 @@ def comparisons(
             two = f"two agents whose logs have '{column}'"
         elif not alone and answering(log):
             two = "two agents that play to the end; compare those that stop with --column samples"
-        raise NotLogged(f"nothing to compare: no environment has {two}" if alone or finished else log.why_empty())
+        if not (alone or finished):
+            raise NotLogged(log.why_empty())
+        raise NotLogged(f"nothing to compare: no environment has {two}")
     return pairs
 
 
@@ -184,20 +186,22 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     for (first, second), verdict in zip(pairs, judged, strict=True):
         if not {first.cell, second.cell} <= shown:
             continue
-        turned = verdict.difference < 0
         gain = verdict.difference
-        low = verdict.low
-        high = verdict.high
+        low, high = verdict.low, verdict.high
+        if gain < 0:  # name the better agent first
+            first, second = second, first
+            gain = -gain
+            low, high = -high, -low
         row = {
             "environment": first.environment,
-            "agent": (second if turned else first).agent,
-            "other": (first if turned else second).agent,
+            "agent": first.agent,
+            "other": second.agent,
             "state": verdict.state,
             "look": verdict.look,
             "replications": verdict.replications,
-            "gain": -gain if turned else gain,
-            "low": -high if turned else low,
-            "high": -low if turned else high,
+            "gain": gain,
+            "low": low,
+            "high": high,
             "p": verdict.p,
             "threshold": verdict.threshold,
             "alpha": design["alpha"],
@@ -227,16 +231,18 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
 
 
 def _comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
-    """Those whose totals mean the same; all if there is none.
+    """Return the cells whose totals of a column can be compared; all cells if there is none.
 
     An agent that stops loses nothing more, and earns nothing. One that shares rewards outside the network needs no
     messages.
     """
     if column in SENT:
         alike = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
-    else:
-        stops = {facts.cell for facts in answering(log, cells)} if column in ("regret", *REWARDS) else set[str]()
+    elif column in ("regret", *REWARDS):
+        stops = {facts.cell for facts in answering(log, cells)}
         alike = [facts for facts in cells if facts.cell not in stops]
+    else:
+        alike = cells
     return alike or cells
 
 
@@ -251,7 +257,10 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
             f"agents on {cells[0].environment} were played with different seeds, so their replications are not paired. "
             "Run them with the same seed"
         )
-    columns = [(log.evidence if facts.block > 1 else log.values)(facts, column, t) for facts in cells]
+    columns = []
+    for facts in cells:
+        read = log.evidence if facts.block > 1 else log.values
+        columns.append(read(facts, column, t))
     common = columns[0][0]
     for replications, _ in columns[1:]:
         common = common[shared(common, replications)[0]]

@@ -64,7 +64,7 @@ class Reader:
         return self._pieces(facts, columns, outlines=False)
 
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
-        """The same as arrays: replications (r,) and values (r, C), or (r, C, K) of a column of lists.
+        """Yield a column piece by piece: replications (r,) and values (r, C), or (r, C, K) for a column of lists.
 
         Rows of the learners of a population are summed. The column may be a derived metric.
         """
@@ -75,7 +75,10 @@ class Reader:
     def rows(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """The pieces of `tables`, where columns may be derived metrics, too."""
         derived = {name: how for name in columns or () if (how := self._derivation(facts, name)) and how.source != name}
-        sources = columns and list(dict.fromkeys(derived[name].source if name in derived else name for name in columns))
+        sources = None
+        if columns is not None:
+            source_of = {name: how.source for name, how in derived.items()}
+            sources = list(dict.fromkeys(source_of.get(name, name) for name in columns))
         for replications, table in self.tables(facts, sources):
             for name, (source, compute) in derived.items():
                 values = flat(table[source]).reshape(len(replications), -1, facts.learners).swapaxes(1, 2)
@@ -127,7 +130,8 @@ class Reader:
         replications, values = read()
         if shared := np.array_equal(replications, self._latest):  # as a rule, all cells have the same
             replications = self._latest
-        if (size := replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size) <= self._room:
+        size = replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size
+        if size <= self._room:
             self._cache[key] = (replications, values)
             self._latest = replications
             self._room = self._room - size
@@ -181,7 +185,9 @@ class Reader:
                         self._check_same(facts, source.cell, folder)
                     if not fresh.any():
                         continue
-                    outline = folder.outline(part, columns[0]) if outlines and columns and fresh.all() else None
+                    outline = None
+                    if outlines and columns and fresh.all():
+                        outline = folder.outline(part, columns[0])
                     if outline and (outline.last.size, outline.mean.size) == (fresh.size, facts.checkpoints.size + 1):
                         yield replications + source.offset, outline
                     else:
@@ -193,7 +199,8 @@ class Reader:
                                 raise
                             lacks = error
                             continue
-                        rows = rows if fresh.all() else rows.filter(np.repeat(fresh, rows.num_rows // fresh.size))
+                        if not fresh.all():
+                            rows = rows.filter(np.repeat(fresh, rows.num_rows // fresh.size))
                         yield replications[fresh] + source.offset, rows
                     read.append(span)
                     found = True
@@ -231,7 +238,7 @@ class Reader:
 
 
 def _outside(replications: IntArray, spans: Sequence[range]) -> Any:
-    """Which of some increasing replications, (r,), lie in none of the spans: bool, (r,)."""
+    """Return a mask (r,) of the increasing replications (r,) that lie in none of the spans."""
     outside = np.ones(replications.size, dtype=bool)
     first = int(replications[0])
     last = int(replications[-1])
@@ -247,7 +254,9 @@ def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
     if table.num_rows != replications * rounds * facts.learners:
         raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
     values = flat(table.column(0))
-    width = (values.size // table.num_rows,) if pa.types.is_nested(table.column(0).type) else ()
+    width = []
+    if pa.types.is_nested(table.column(0).type):
+        width.append(values.size // table.num_rows)
     values = values.reshape(replications, rounds, facts.learners, *width)
     return values.sum(axis=2) if facts.learners > 1 else values[:, :, 0]
 

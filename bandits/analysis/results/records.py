@@ -98,12 +98,12 @@ class Records:
 
     @property
     def folders(self) -> list[RunFolder]:
-        """Where the runs lie; none for a log in memory."""
+        """The run folders; empty for a log in memory."""
         return self._reader.folders
 
     @property
     def folder(self) -> RunFolder | None:
-        """Where the run lies; None for a log in memory or of several runs."""
+        """The run folder; None for a log in memory or of several runs."""
         return self.folders[0] if len(self.folders) == 1 else None
 
     @property
@@ -120,8 +120,12 @@ class Records:
 
     def column(self, asked: str | None = None) -> str:
         """The column to look at: the one asked for, else the metric that all environments name, else `total`."""
+        if asked:
+            return asked
         metrics = {facts.metric for facts in self.cells}
-        return asked or (metrics.pop() if len(metrics) == 1 else None) or self.total
+        if len(metrics) == 1:
+            return metrics.pop() or self.total
+        return self.total
 
     @property
     def total(self) -> str:
@@ -147,7 +151,9 @@ class Records:
         Raises:
             NotLogged: No cell has such a column, or it does not have one value per round.
         """
-        return self._read(facts, f"{column}_quantile" if facts.block > 1 else column, at)
+        if facts.block > 1:
+            column = f"{column}_quantile"
+        return self._read(facts, column, at)
 
     def singles(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Like `values`, and refuse a metric of which a summarised log has only the mean."""
@@ -168,7 +174,8 @@ class Records:
             return self._reader.values(facts, column, at)
         except NotLogged as error:
             self._refuse_unless_others_log(facts, column, error)
-            return np.zeros(0, dtype=np.int64), np.zeros((0, facts.checkpoints.size) if at is None else 0)
+            shape = (0, facts.checkpoints.size) if at is None else (0,)
+            return np.zeros(0, dtype=np.int64), np.zeros(shape)
 
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Like `values`, for means, with their intervals and tests.
@@ -183,7 +190,10 @@ class Records:
             return numbers, values
         if derived := derivation(facts, column, lambda name: False):  # it is linear in the reward
             numbers, values = self.evidence(facts, derived.source)
-            return numbers, derived.compute(values)[:, slice(None) if at is None else facts.position(at)]
+            values = derived.compute(values)
+            if at is not None:
+                values = values[:, facts.position(at)]
+            return numbers, values
         j = slice(None) if at is None else [facts.position(at)]
         halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
@@ -201,7 +211,9 @@ class Records:
         if self.replays_log(facts, column):
             _, values = self.values(facts, column)
             interval = mean_interval(self.evidence(facts, column)[1])
-            sd = values.std(axis=0, ddof=1) if len(values) > 1 else np.full(facts.checkpoints.size, np.nan)
+            sd = np.full(facts.checkpoints.size, np.nan)
+            if len(values) > 1:
+                sd = values.std(axis=0, ddof=1)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
         outline = self._outline(facts, column)
         n = len(outline.last)
@@ -234,8 +246,11 @@ class Records:
                 f"the median has no interval on {facts.environment}, where all replications replay one log: choose "
                 "band t or quantiles"
             )
-        _, values = (self.singles if kind == "quantiles" else self.evidence)(facts, column)
-        played = len(self.values(facts, column)[0]) if self.replays_log(facts, column) else len(values)
+        read = self.singles if kind == "quantiles" else self.evidence
+        _, values = read(facts, column)
+        played = len(values)
+        if self.replays_log(facts, column):  # its rows are pseudo-values, not replications
+            played = len(self.values(facts, column)[0])
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 
     def ratio(self, facts: CellInfo) -> Curve | None:
@@ -253,7 +268,7 @@ class Records:
         return Curve(t, *scaled, curve.replications)
 
     def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
-        """How often each replication had played each arm, by default by the horizon: shape (R, K).
+        """Return the pulls of each arm in each replication, (R, K), by default up to the horizon.
 
         Raises:
             NotLogged: The run did not record pulls.
@@ -293,7 +308,7 @@ class Records:
         return False
 
     def why_empty(self) -> str:
-        """One line that says why there is nothing to look at."""
+        """Return the reason why the log has no rows, in one line."""
         return why_empty(self.folders)
 
 

@@ -32,7 +32,9 @@ def _new_labels(cells: Sequence[CellInfo], kind: str, labels: Mapping[str, str])
     new = {getattr(facts, kind): getattr(facts, kind) for facts in cells}
     for name, label in labels.items():
         meant = {getattr(facts, kind) for facts in cells if name in _names(facts, kind)}
-        new |= {old: label if len(meant) == 1 else "".join([label, *old.partition("(")[1:]]) for old in meant}
+        for old in meant:
+            _, bracket, parameters = old.partition("(")
+            new[old] = label if len(meant) == 1 else label + bracket + parameters
     new |= {old: labels[old] for old in new if old in labels}
     seen: dict[str, str] = {}
     for old, label in new.items():

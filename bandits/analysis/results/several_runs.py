@@ -56,7 +56,7 @@ def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda 
 
 
 def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
-    """What run.json would say of runs that are read as one: that of the first, with what went wrong in any.
+    """Return the contents of run.json for runs that are read as one: those of the first, with the failures of all.
 
     Args:
         runs: What each run.json holds.
@@ -88,7 +88,7 @@ def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
 
 
 def _setup(run: Mapping[str, Any]) -> str:
-    """What else than cells.parquet decides what a cell is: options of the run, and the code that played."""
+    """Return the settings outside cells.parquet that define a cell: options of the run, and the code that played."""
     experiment = run["experiment"]
     options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
     return json.dumps([options, release_of(run), sorted(plugin_hashes(run))])
@@ -116,7 +116,7 @@ def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
 
 
 def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
-    """One cell of several that differ in their seed. It has a bound if all seeds have the same."""
+    """Pool cells that differ only in their seed. The result has a bound if all seeds have the same."""
     first, *others = cells = list(by_seed.values())
     sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
     bounds = {None if facts.bound is None else facts.bound.constants.tobytes() for facts in cells}
@@ -135,13 +135,14 @@ def _pooled(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_
 
 
 def _with_environment_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
-    """The same environment gets one label, the first run's; what only looks alike gets its run's name added."""
+    """Give equal environments the first run's label, and append the run's name where different ones share a label."""
     firsts = {key: group[0] for key, group in grouped(cells, lambda facts: facts.environment_identity).items()}
     uses = Counter(facts.environment for facts in firsts.values())
-    labels = {
-        key: facts.environment if uses[facts.environment] == 1 else f"{facts.environment} ({_run_name(facts)})"
-        for key, facts in firsts.items()
-    }
+    labels = {}
+    for key, facts in firsts.items():
+        labels[key] = facts.environment
+        if uses[facts.environment] > 1:
+            labels[key] += f" ({_run_name(facts)})"
     return [replace(facts, environment=labels[facts.environment_identity]) for facts in cells]
 
 

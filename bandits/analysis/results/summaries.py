@@ -32,7 +32,9 @@ def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.Da
     """Rows as a table that has its columns even where there is no row; a string has names without spaces."""
     import pandas as pd
 
-    return pd.DataFrame(list(rows), columns=columns.split() if isinstance(columns, str) else list(columns))
+    if isinstance(columns, str):
+        columns = columns.split()
+    return pd.DataFrame(list(rows), columns=list(columns))
 
 
 def _over_bound(interval: Interval, bound: float, name: str = "ratio") -> dict[str, float]:
@@ -71,9 +73,10 @@ def summary(
         NotLogged: No agent logged the column.
     """
     rows = summary_rows(log, at, level, method, column=column)
-    column = column or log.total
+    if rows:
+        return frame(rows, list(rows[0]))
     after = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
-    return frame(rows, list(rows[0]) if rows else f"cell environment agent t replications {column} {after}")
+    return frame([], f"cell environment agent t replications {column or log.total} {after}")
 
 
 def summary_rows(
@@ -82,7 +85,9 @@ def summary_rows(
     """The rows of `summary`, without pandas."""
     rows = []
     failures = log.failures
-    metrics = [] if column else list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
+    metrics = []
+    if not column:
+        metrics = list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
     column = column or log.total
     normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)
     for facts in log.cells:
@@ -122,7 +127,9 @@ def _mean(
 ) -> tuple[FloatArray, Interval]:
     """Values of a column at a round, and their mean with its interval; NaN where an agent's values mean nothing."""
     values = log.values(facts, column, t)[1]
-    evidence = log.evidence(facts, column, t)[1] if log.replays_log(facts, column) or facts.block > 1 else values
+    evidence = values
+    if log.replays_log(facts, column) or facts.block > 1:
+        evidence = log.evidence(facts, column, t)[1]
     if not (len(values) or log.logs(facts, column)):  # others do
         evidence = values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
     elif column in SENT and why_uncounted(facts, values) is not None:
@@ -146,7 +153,9 @@ def bound(log: Records) -> pd.DataFrame:
         for facts in log.cells
         if facts.bound is not None
     ]
-    return pd.concat(frames, ignore_index=True) if frames else frame([], "cell environment agent t bound")
+    if not frames:
+        return frame([], "cell environment agent t bound")
+    return pd.concat(frames, ignore_index=True)
 
 
 def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
@@ -281,7 +290,7 @@ def pareto(
 
 
 def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
-    """Why an agent's count of messages is no cost of its sharing, in words for a label; None where it is.
+    """Return the reason why an agent's messages do not measure its sharing, for a label; None if they do.
 
     A run says whether its agents share outside the network. Of an older run the agent itself is asked, which is not
     registered where it came from a plug-in that is not loaded: if it logged no message, nothing is known.
@@ -295,5 +304,7 @@ def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
         try:
             declared = lookup("agent", facts.agent_name).abilities.shares_outside_network
         except UnknownName:
-            return None if messages.any() else "unknown whether it shares outside the network: load its plug-in"
+            if messages.any():
+                return None
+            return "unknown whether it shares outside the network: load its plug-in"
     return "shares outside the network: no messages to count" if declared else None

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from ...errors import UnknownName
 from ...registry import lookup
 from ...text.html import Html, html, joined
+from ...text.labels import prefixed
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
@@ -32,7 +33,7 @@ def _rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
 
 
 def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
-    """All that is said of a summary. Agents that look for the best arm are listed by samples, not by their regret."""
+    """Return the tables of a summary, and their notes. Best-arm agents are listed by samples, not by regret."""
     stopped = {facts.cell for facts in answering(log)} if column == "regret" else set()
     rows = [row for row in _rows(summary) if row["cell"] not in stopped]
     best_arm = answer_tables(answers(log)) if stopped else []
@@ -62,11 +63,16 @@ def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable
     rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
-    names = [
-        row["agent"] + f" ({row['replications']} of {count(n, 'replication')})" * (row["replications"] < n)
-        for row in rows
-    ]
-    heading, unit = ("% optimal action", 100) if column == "optimal" else (f"mean {column.replace('_', ' ')}", 1)
+    names = []
+    for row in rows:
+        name = row["agent"]
+        if row["replications"] < n:
+            name += f" ({row['replications']} of {count(n, 'replication')})"
+        names.append(name)
+    if column == "optimal":
+        heading, unit = "% optimal action", 100
+    else:
+        heading, unit = f"mean {column.replace('_', ' ')}", 1
     columns = {
         "agent": names,
         heading: [number(unit * row[column]) for row in rows],
@@ -102,7 +108,7 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 
 
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
-    """What to know when reading the summary: what the intervals mean, and agents whose regret is too good."""
+    """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
     line = "Intervals are for the mean over replications (Student's t)."
     if not all(isnan(row["bound"]) for row in _rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
@@ -110,8 +116,18 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
 
 
 def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
-    """What one must know of the environments to read their results, each line once."""
-    return list(dict.fromkeys(facts.note for facts in cells if facts.note))
+    """Return the notes that environments give on their results, each once.
+
+    A note that does not hold for all environments begins with the labels of those for which it does.
+    """
+    notes = {facts.environment: facts.note for facts in cells}
+    lines = []
+    for note, environments in grouped(notes, notes.get).items():
+        if not note:
+            continue
+        owners = "" if len(environments) == len(notes) else ", ".join(environments)
+        lines.append(prefixed(owners, note))
+    return lines
 
 
 def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
@@ -133,7 +149,7 @@ def _is_oracle(facts: CellInfo) -> bool:
 
 
 def as_html(table: TextTable) -> Html:
-    """The same for a notebook, whose own style it takes."""
+    """Render a text table as HTML without a style, for notebooks."""
     return html(
         "<p><b>{title}</b></p><table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>",
         title=table.title,

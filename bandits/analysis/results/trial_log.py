@@ -62,7 +62,12 @@ class NeuralLog(TrialRecords):
                 shared.append(f"{name}: {common}")
             for facts in alike:
                 own = inside({key: value for key, value in facts.parameters.items() if key not in same})
-                alone = own if own and len(named) == 1 else f"{name}({own})" if own else name
+                if not own:
+                    alone = name
+                elif len(named) == 1:
+                    alone = own
+                else:
+                    alone = f"{name}({own})"
                 short[facts.cell] = facts.trial if facts.titled else alone
         if len(self.trials) < 2 or len(set(short.values())) < len(self.trials):
             return {facts.cell: facts.trial for facts in self.trials}, []
@@ -75,7 +80,9 @@ class NeuralLog(TrialRecords):
         frames = []
         for facts in self.trials:
             rows = self.rows(facts)
-            frame = (rows if metric is None else rows.filter(pc.equal(rows["metric"], metric))).to_pandas()
+            if metric is not None:
+                rows = rows.filter(pc.equal(rows["metric"], metric))
+            frame = rows.to_pandas()
             frame.insert(0, "trial", facts.trial)
             frame.insert(0, "cell", facts.cell)
             frames.append(frame)

@@ -21,7 +21,16 @@ from ...text.wording import count
 from .correction import holm
 from .crossed import crossed_mean
 from .intervals import check_level
-from .significance import TestResult, gaps, independent_test, paired_p_values, paired_test, replications_needed, shared
+from .significance import (
+    TestResult,
+    effect_size,
+    gaps,
+    independent_test,
+    paired_p_values,
+    paired_test,
+    replications_needed,
+    shared,
+)
 
 __all__ = [
     "LARGER_IS_BETTER",
@@ -67,11 +76,11 @@ class Sample:
 
     @property
     def networks(self) -> IntArray | None:
-        """Which network each value is of; None where there is none."""
+        """The network index of each value; None if the sample has no networks."""
         return None if self.crossed is None else self.crossed[1]
 
     def for_each(self, networks: IntArray | None) -> Sample:
-        """The same, its values there for each network of another, where it has none of its own."""
+        """Return the sample with its values repeated for each of another's networks, unless it has networks itself."""
         if self.networks is not None:
             return self
         items = self.replications if self.crossed is None else self.crossed[0]
@@ -97,7 +106,9 @@ class _Test:
 
     def needed(self, alpha: float, power: float) -> float:
         """Replications of each agent that would separate them; without pairs the difference varies by both spreads."""
-        effect = self.result.effect_size if self.paired else self.result.effect_size / math.sqrt(2)
+        effect = self.result.effect_size
+        if not self.paired:
+            effect /= math.sqrt(2)
         return math.inf if self.pairs else replications_needed(effect, alpha, power)
 
 
@@ -172,7 +183,7 @@ class Comparison:
 
 
 def cost_sign(column: str) -> float:
-    """What turns values of a column into costs: -1 if more is better, else 1."""
+    """Return the factor that turns values of a column into costs: -1 if more is better, else 1."""
     return -1.0 if column in LARGER_IS_BETTER else 1.0
 
 
@@ -198,12 +209,16 @@ def compare_samples(
     comparisons with each other one. With ``only`` instead, the family is whole, and that agent's comparisons are
     returned.
     """
-    judged = column in LARGER_IS_BETTER | SMALLER_IS_BETTER if judged is None else judged
+    if judged is None:
+        judged = column in LARGER_IS_BETTER | SMALLER_IS_BETTER
     check_level(alpha, "alpha")
     check_level(level)
-    sign = cost_sign(column) if larger_is_better is None else -1.0 if larger_is_better else 1.0
+    if larger_is_better is None:
+        larger_is_better = column in LARGER_IS_BETTER
+    sign = -1.0 if larger_is_better else 1.0
     ordered = sorted(samples, key=lambda sample: sign * float(sample.values.mean()))
-    tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, only if against is None else against)]
+    reference = only if against is None else against
+    tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, reference)]
     others = [] if only is None else [sample for sample in ordered if sample.agent != only]
     rest = _p_values(others, sign)
     p_holm = holm(np.concatenate([[test.result.p for test in tests], rest]))
@@ -329,15 +344,13 @@ def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[Test
     gap = gaps(sign * a.values[in_a], sign * b.values[in_b])
     items = a.crossed[0][in_a] if tells else b.crossed[0][in_b]
     estimate = crossed_mean(gap, items, a.networks[in_a], level)
-    effect = (
-        estimate.mean / estimate.sd if estimate.sd else math.copysign(math.inf, estimate.mean) if estimate.mean else 0.0
-    )
+    effect = effect_size(estimate.mean, estimate.sd)
     result = TestResult(estimate.mean, estimate.low, estimate.high, effect, estimate.p, estimate.sd, estimate.values)
     of = f"{count(estimate.items, 'item')}, {count(estimate.networks, 'network')}"
     return result, f"{count(estimate.values, 'pair')} ({of})"
 
 
 def _turned(result: TestResult) -> TestResult:
-    """The same comparison seen from the other agent."""
+    """Swap the two agents of a comparison."""
     low, high = -result.high, -result.low
     return replace(result, difference=-result.difference, low=low, high=high, effect_size=-result.effect_size)

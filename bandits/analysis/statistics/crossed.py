@@ -92,14 +92,19 @@ def crossed_mean(
     sd = float((off.sum(axis=1) / counts.sum(axis=1)).std(ddof=1))
     rounding = (1e-9 * np.abs(values).max()) ** 2 / n
     if np.ptp(values) ** 2 / n <= rounding:  # all equal: as likely as so many signs that agree
-        same = 1.0 if mean == 0 else 2.0 ** (1 - (n_items if n_networks == 1 else min(n_items, n_networks)))
+        signs = n_items if n_networks == 1 else min(n_items, n_networks)
+        same = 1.0 if mean == 0 else 2.0 ** (1 - signs)
         return CrossedMean(mean, mean, mean, same, 0.0, n_items, n_networks, n)
     if of_items + of_networks <= rounding:  # what varies cancels in every item and network
         of_items = _variance(off.ravel() / n)
     variance = of_items + of_networks
     from scipy.special import stdtr, stdtrit
 
-    freedom = variance**2 / (of_items**2 / (n_items - 1) + (of_networks**2 / (n_networks - 1) if n_networks > 1 else 0))
+    # Welch-Satterthwaite degrees of freedom
+    spread = of_items**2 / (n_items - 1)
+    if n_networks > 1:
+        spread += of_networks**2 / (n_networks - 1)
+    freedom = variance**2 / spread
     error = math.sqrt(variance)
     half = float(stdtrit(freedom, (1 + level) / 2)) * error
     below, above = _ends(off, counts, level, seed, resamples)
@@ -142,5 +147,5 @@ def _ends(off: FloatArray, counts: FloatArray, level: float, seed: int, resample
 
 @lru_cache(maxsize=4)
 def _draws(n: int, resamples: int, seed: int) -> FloatArray:
-    """How often each of n is drawn, (resamples, n)."""
+    """Return bootstrap counts, (resamples, n): the number of times that each of n values is drawn."""
     return np.concatenate(list(bootstrap_counts(n, resamples, seed)))

@@ -61,7 +61,8 @@ class Group:
     @classmethod
     def of(cls, values: FloatArray) -> Group:
         """The group with these amounts, (n,)."""
-        return cls(len(values), float(values.mean()), float(values.std(ddof=1)) if len(values) > 1 else math.nan)
+        sd = float(values.std(ddof=1)) if len(values) > 1 else math.nan
+        return cls(len(values), float(values.mean()), sd)
 
     @classmethod
     def of_sums(cls, n: int, total: float, squares: float) -> Group:
@@ -194,7 +195,9 @@ def _score_ends(first: Group, second: Group, z: float) -> tuple[float, float]:
         def excess(gap: float) -> float:
             return float(np.clip(_score(first, second, gap), -1e9, 1e9)) - target
 
-        return gap if excess(bound) * excess(gap) >= 0 else float(brentq(excess, bound, gap, xtol=1e-14))
+        if excess(bound) * excess(gap) >= 0:  # no root between them
+            return gap
+        return float(brentq(excess, bound, gap, xtol=1e-14))
 
     gap = second.mean - first.mean
     return end(-1.0, z), end(1.0, -z)
@@ -221,19 +224,18 @@ def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
     def counts(group: Group) -> tuple[float, float]:
         return 1 + group.n * group.mean, 1 + group.n * (1 - group.mean)
 
-    x = np.concatenate(
-        [
-            betaincinv(*counts(group), at) if group.sd is None else group.mean + error(group) * stdtrit(group.n - 1, at)
-            for group in groups
-        ]
-    )
-    x.sort()
-    below = np.array(
-        [
-            betainc(*counts(group), x) if group.sd is None else stdtr(group.n - 1, (x - group.mean) / error(group))
-            for group in groups
-        ]
-    )
+    def quantiles(group: Group) -> Any:
+        if group.sd is None:
+            return betaincinv(*counts(group), at)
+        return group.mean + error(group) * stdtrit(group.n - 1, at)
+
+    def cdf(group: Group, x: FloatArray) -> Any:
+        if group.sd is None:
+            return betainc(*counts(group), x)
+        return stdtr(group.n - 1, (x - group.mean) / error(group))
+
+    x = np.sort(np.concatenate([quantiles(group) for group in groups]))
+    below = np.array([cdf(group, x) for group in groups])
     all_below = below.prod(axis=0)
     others = np.divide(all_below, below, out=np.zeros_like(below), where=below > 0)
     chance = (np.diff(below) * (others[:, 1:] + others[:, :-1]) / 2).sum(axis=1)

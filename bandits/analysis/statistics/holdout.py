@@ -44,7 +44,7 @@ class Holdout:
         self._draw = np.random.default_rng(seed)
 
     def ask(self, training: ArrayLike, test: ArrayLike) -> FloatArray:
-        """What may be known of values on the test set, given the same on the training data: any shape."""
+        """Return the test values as far as they may be revealed, given those on the training data; of any shape."""
         known = np.asarray(training, dtype=np.float64)
         hidden = np.asarray(test, dtype=np.float64)
         first, second = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))

@@ -87,7 +87,8 @@ def mean_interval(
     n = len(values)
     if n < 2:
         nothing = np.full(values.shape[1:], np.nan)
-        return Interval(values.mean(axis=0) if n else nothing, nothing, nothing, level, method, n)
+        mean = values.mean(axis=0) if n else nothing
+        return Interval(mean, nothing, nothing, level, method, n)
     mean = values.mean(axis=0)
     sd = values.std(axis=0, ddof=1)
     if method == "bootstrap":
@@ -108,7 +109,8 @@ def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t",
 
     if n < 2:
         return np.full(np.shape(sd), np.nan)
-    quantile = stdtrit(n - 1, (1 + level) / 2) if method == "t" else ndtri((1 + level) / 2)
+    upper = (1 + level) / 2
+    quantile = stdtrit(n - 1, upper) if method == "t" else ndtri(upper)
     half: FloatArray = quantile * sd / math.sqrt(n)
     return half
 
@@ -138,7 +140,7 @@ def _studentised(
 
 
 def bootstrap_counts(n: int, resamples: int, seed: int) -> Iterator[FloatArray]:
-    """How often each of n replications is drawn, for each bootstrap sample: blocks of shape (some, n)."""
+    """Yield bootstrap counts in blocks of shape (samples, n): the number of times that each replication is drawn."""
     rng = np.random.default_rng(seed)
     size = max(1, _CHUNK // n)
     for start in range(0, resamples, size):
@@ -172,10 +174,14 @@ def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) 
     n = len(values)
     tail = (1 - level) / 2
     rank = np.sort(values, axis=0)
-    below = int(stats.binom.ppf(tail, n, at)) - 1 if n else -1  # P(fewer than below + 1 values lie below) <= tail
-    above = int(stats.binom.isf(tail, n, at)) if n else n
     end = np.full(values.shape[1:], np.inf)
-    return (rank[below] if below >= 0 else -end), (rank[above] if above < n else end)
+    if n == 0:
+        return -end, end
+    below = int(stats.binom.ppf(tail, n, at)) - 1  # P(fewer than below + 1 values lie below) <= tail
+    above = int(stats.binom.isf(tail, n, at))
+    low = rank[below] if below >= 0 else -end
+    high = rank[above] if above < n else end
+    return low, high
 
 
 def share_best(values: FloatArray) -> FloatArray:
@@ -225,14 +231,16 @@ def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
     others = np.where(np.arange(len(p)) == first, -1.0, p)
     rival = int(others.argmax())
     most = 1.0 - min(others[rival], 1.0) / 2
-    over = chances[first] - (most if others[rival] <= 0.05 else min(most, 0.9))
+    if not others[rival] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
+        most = min(most, 0.9)
+    over = chances[first] - most
     moved = np.zeros(len(p))
     moved[[first, rival]] = -over, over
     return chances + moved if over > 0 else chances
 
 
 def pareto_mask(points: FloatArray) -> BoolArray:
-    """Which points (N, 2) no other one beats: none is as good in both and better in one, where less is better."""
+    """Return the mask of Pareto-efficient points (N, 2): no other is as low in both costs and lower in one."""
     no_worse = np.all(points[None, :, :] <= points[:, None, :], axis=2)
     better = np.any(points[None, :, :] < points[:, None, :], axis=2)
     beaten = np.any(no_worse & better, axis=1)

@@ -46,7 +46,7 @@ def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
 
 
 def shared(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
-    """Where the numbers that two increasing arrays have in common stand in each, as an index."""
+    """Return the indices of the common elements of two increasing arrays, in each of them."""
     if np.array_equal(first, second):  # the usual case, without sorting or copying
         return slice(None), slice(None)
     _, in_first, in_second = np.intersect1d(first, second, assume_unique=True, return_indices=True)
@@ -66,8 +66,14 @@ def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> T
         return _unknown(float(gap.mean()) if n else math.nan, n)
     difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
     sd = float(gap.std(ddof=1)) if low < high else 0.0
-    effect = difference / sd if sd else math.copysign(math.inf, difference) if difference else 0.0
-    return TestResult(difference, low, high, effect, p, sd, n, cochran(gap) if sd else 0.0)
+    return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, cochran(gap) if sd else 0.0)
+
+
+def effect_size(difference: float, sd: float) -> float:
+    """Return Cohen's d: a mean difference in standard deviations. Without any spread it is 0 or infinite."""
+    if sd:
+        return difference / sd
+    return math.copysign(math.inf, difference) if difference else 0.0
 
 
 def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
@@ -127,7 +133,9 @@ def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95)
     spread = math.sqrt(float(first.var(ddof=1) + second.var(ddof=1)))
     if spread <= 1e-9 * max(np.abs(first).max(), np.abs(second).max()):  # rounding, as in `t_tests`
         effect = math.copysign(math.inf, difference) if difference else 0.0
-        p = min(1.0, 2 / math.comb(len(first) + len(second), len(first))) if difference else 1.0
+        p = 1.0
+        if difference:
+            p = min(1.0, 2 / math.comb(len(first) + len(second), len(first)))
         return TestResult(difference, difference, difference, effect, p, 0.0, n)
     welch = stats.ttest_ind(second, first, equal_var=False)
     low, high = welch.confidence_interval(level)

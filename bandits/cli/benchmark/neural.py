@@ -63,7 +63,8 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         seed=1,
         replications=size,
     )
-    together = TrialJob(cell, kind, 1.0 if kind == "cuda" else 0.0, batch=size)
+    gpus = 1.0 if kind == "cuda" else 0.0
+    together = TrialJob(cell, kind, gpus, batch=size)
     alone = replace(together, batch=1)
     few = min(size, _ALONE)
     clock = time.process_time if kind == "cpu" else time.perf_counter

@@ -121,7 +121,7 @@ def _on_one_thread(play: Callable[[int], object], horizon: int) -> None:
 
 
 def _floor(workload: Workload, size: int) -> Work:
-    """What draws the numbers of `_FLOOR_ROUNDS` rounds, as fast as the generator fills arrays."""
+    """Return a function that draws the random numbers of `_FLOOR_ROUNDS` rounds, as fast as the generator can."""
     key = Streams(0, size).reward.key
     block = np.empty((16, size))
 

@@ -18,7 +18,7 @@ MANY_ARMS = 100
 
 @dataclass(frozen=True)
 class Workload:
-    """One line of the bench.
+    """A workload of ``bandits bench``: one row of its table.
 
     Attributes:
         name: Short name.
@@ -50,7 +50,7 @@ def _both(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spe
 
 
 def _noise(i: int, j: int) -> float:
-    """With which arm i shows arm j: the variances are the hundred quantiles of exp(N(0, 1/2)), scattered."""
+    """Return the noise level of the edge from arm i to j: variances are the 100 quantiles of exp(N(0, 1/2)), scattered."""
     return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
 
 
@@ -67,7 +67,9 @@ def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Worklo
     """A linear agent on ten arms, for one period between factorisations, beside the NumPy loop of its kind."""
     disjoint = agent_name == "linucb_disjoint"
     world = environment("linear", n_arms=10, n_features=d, shared=disjoint)
-    loop = partial(with_blas.linucb, disjoint=disjoint) if "ucb" in agent_name else partial(with_blas.lin_ts)
+    loop = partial(with_blas.lin_ts)
+    if "ucb" in agent_name:
+        loop = partial(with_blas.linucb, disjoint=disjoint)
     what = f"{what}, K = 10, d = {d}"
     return Workload(name, what, agent(agent_name), world, at_most=(2, 1000), with_blas=partial(loop, d, 10))
 

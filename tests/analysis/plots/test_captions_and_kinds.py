@@ -11,6 +11,7 @@ from bandits import agent, environment, simulate
 from bandits.analysis.plots import draw, kinds_for
 from bandits.analysis.plots.theory import constants
 from bandits.analysis.results.log import Log
+from bandits.analysis.results.tables import environment_notes
 from bandits.protocol import Bound
 
 
@@ -34,3 +35,11 @@ def test_a_run_that_does_not_store_the_bandits_of_its_learners_has_all_multi_age
     for kind in ("bits", "learners"):
         assert kind in kinds_for(stored)
         assert draw(stored, kind).axes
+
+
+def test_a_note_names_its_environments_unless_all_share_it():
+    (cell,) = simulate(environment("bernoulli", means=[0.2, 0.5]), agent("uniform"), horizon=5, replications=2).cells
+    notes = {"a": "Directed.", "b": "Directed.", "c": None}
+    cells = [replace(cell, environment=label, note=note) for label, note in notes.items()]
+    assert environment_notes(cells) == ["a, b: Directed."]
+    assert environment_notes(cells[:2]) == ["Directed."]

@@ -87,24 +87,31 @@ def draw_against(
         curves.setdefault(point.curve, order.index(point.facts.agent))
     bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
     bounds += [upper_name(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
-    grid = Grid.of(panels, [*curves, *([ONE] if ratio else bounds)])
     when = moment((p.facts for p in points), at) or " at the horizon"
-    what = column.replace("_", " ")
+    what = y_label = column.replace("_", " ")
+    if ratio:
+        bounds = [ONE]
+        what += " over the asymptotic lower bound"
+        y_label = "regret / bound"
+    grid = Grid.of(panels, [*curves, *bounds])
     drawn = {}
     for name, panel in grid.panels.items():
         here = [point for point in points if point.panel == name and len(values[point.facts.cell])]
         drawn[name] = _Panel(panel, sweep, here, values, ratio, at, column)
         drawn[name].draw(curves, band)
-    wide = any(_spans(panel.heights()) for panel in drawn.values())
-    auto = ("x" if sweep.numeric and _spans(np.array(sweep.values, dtype=np.float64)) else "") + ("y" if wide else "")
+    auto = ""
+    if sweep.numeric and _spans(np.array(sweep.values, dtype=np.float64)):
+        auto += "x"
+    if any(_spans(panel.heights()) for panel in drawn.values()):
+        auto += "y"
     log_x, log_y = log_axes(log, auto)
     for name, panel in grid.panels.items():
         drawn[name].scale(log_x, log_y)
-        panel.set_ylabel(f"regret / bound{when}" if ratio else f"{what}{when}")
+        panel.set_ylabel(f"{y_label}{when}")
         panel.set_xlabel(f"{sweep.parameter} of {sweep.owner or f'the {sweep.kind}'}")
         if len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner:
             grid.head(name)
-    title = f"{what}{' over the asymptotic lower bound' if ratio else ''}{when} against {sweep.parameter}"
+    title = f"{what}{when} against {sweep.parameter}"
     title = explained(title, band, max(len(values[p.facts.cell]) * p.facts.block for p in points), "bars")
     notes = environment_notes([p.facts for p in points])
     return grid.finish(title, notes, missing)
@@ -112,7 +119,7 @@ def draw_against(
 
 @dataclass
 class _Panel:
-    """One panel.
+    """The panel of one environment, with the points of a sweep that it shows.
 
     Attributes:
         panel: Its axes.
@@ -139,8 +146,10 @@ class _Panel:
     upper: dict[str, float] = field(default_factory=dict)
 
     def x(self, point: Point) -> float:
-        """Where a value lies: itself, or its number among the words."""
-        return float(point.value) if self.sweep.numeric else float(self.sweep.values.index(point.value))
+        """Return the x coordinate of a point: its value, or the position of a value that is not a number."""
+        if self.sweep.numeric:
+            return float(point.value)
+        return float(self.sweep.values.index(point.value))
 
     def draw(self, curves: dict[str, int], band: str) -> None:
         """Draw curves, level lines and bounds."""
@@ -163,7 +172,8 @@ class _Panel:
             self.panel.set_yscale("log", nonpositive="mask")
             plain_logarithms(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column == "regret":
-            limit_height(self.panel, self.curves, self.theory, least=1.2 if self.ratio else 0.0, upper=self.upper)
+            least = 1.2 if self.ratio else 0.0
+            limit_height(self.panel, self.curves, self.theory, least=least, upper=self.upper)
         self._x_axis(log_x)
 
     def _curve(self, i: int, name: str, own: list[Point], band: str) -> FloatArray:

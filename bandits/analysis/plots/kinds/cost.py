@@ -12,7 +12,7 @@ from ....numerics.arrays import FloatArray
 from ...results.cells import by_environment
 from ...results.log import Band, Log
 from ..bands import BANDS, check_band, draw_bands, explained, over_time, scaled
-from ..panels import Grid, log_axes, need_replications
+from ..panels import Grid, label_2_and_5, log_axes, need_replications
 from ..style import plain_text
 
 if TYPE_CHECKING:
@@ -81,9 +81,13 @@ def _per_round(band: Band, sign: float) -> Band:
 
 def _scale(panel: Any, middles: FloatArray, log_t: bool, log_y: bool) -> None:
     """Axes with plain numbers, cut at the curves: bands of few replications reach below 0."""
-    panel.set(xscale="log" if log_t else "linear", yscale="log" if log_y else "linear")
-    panel.set_ylim(0.7 * middles.min() if log_y else 0.0, 1.4 * middles.max() if log_y else 1.08 * middles.max())
+    panel.set_xscale("log" if log_t else "linear")
+    if log_y:
+        panel.set_yscale("log")
+        panel.set_ylim(0.7 * middles.min(), 1.4 * middles.max())
+    else:
+        panel.set_ylim(0.0, 1.08 * middles.max())
     for axis in (panel.xaxis, panel.yaxis):
         axis.set_major_formatter("{x:,g}")
     if log_y:
-        panel.yaxis.set_minor_formatter(lambda y, _: f"{y:,g}" if f"{y:.0e}"[0] in "25" else "")
+        panel.yaxis.set_minor_formatter(label_2_and_5)

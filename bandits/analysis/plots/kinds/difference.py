@@ -76,7 +76,9 @@ def draw_difference(
         grid.head(environment)
     what = column.replace("_", " ")
     most_or_least = "largest" if column in LARGER_IS_BETTER else "least"
-    notes = [] if reference else [f"Reference: the agent of {most_or_least} mean {what} at the end"]
+    notes = []
+    if not reference:
+        notes.append(f"Reference: the agent of {most_or_least} mean {what} at the end")
     notes += environment_notes(list(references.values()))
     return grid.finish(explained(f"paired difference of {what}", band, most), notes, missing)
 
@@ -124,9 +126,9 @@ def _difference(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column
     t, k, m = np.intersect1d(facts.checkpoints, other.checkpoints, assume_unique=True, return_indices=True)
     apart = gaps(others[np.ix_(j, m)], values[np.ix_(i, k)])
     band = band_of(t, apart, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
-    played = (
-        min(len(opened.values(side, column, side.horizon)[0]) for side in (facts, other)) if one_log else len(apart)
-    )
+    played = len(apart)
+    if one_log:  # the rows of `apart` are pseudo-values, not replications
+        played = min(len(opened.values(side, column, side.horizon)[0]) for side in (facts, other))
     if kind == "none":
         band = replace(band, low=np.full(t.size, np.nan), high=np.full(t.size, np.nan))
     return replace(band, replications=played * facts.block)

@@ -15,7 +15,7 @@ from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
 from ..bands import at_round, check_band
-from ..panels import Grid, axis_name, log_axes, moment, need_replications, plain_logarithms
+from ..panels import Grid, axis_name, default_columns, log_axes, moment, need_replications, plain_logarithms
 from ..style import current, line_style, wrapped
 from ..theory import all_bounds, bound_line, bound_name, constants
 
@@ -75,7 +75,7 @@ def draw_distribution(
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))
     bounds = [bound_name(bound, t="T") for facts in cells for bound in all_bounds(facts, column)[:1]]
-    columns = 1 if len(groups) == 1 else 2 if len(groups) <= 4 else 3
+    columns = min(default_columns(len(groups)), 3)
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
     log_x, _ = log_axes(log, "x" if _wide(cells, values) else "")
@@ -88,8 +88,10 @@ def draw_distribution(
         grid.head(environment, constants(all_bounds(here[0], column)[:1]), 0.65)
     most = max(len(values[facts.cell]) * facts.block for facts in cells)
     what = column.replace("_", " ").capitalize() + moment(cells, at)
-    title = f"{what} of {'each of ' if most > 1 else ''}{count(most, 'replication')}"
-    return grid.finish(title, environment_notes(cells))
+    replications = count(most, "replication")
+    if most > 1:
+        replications = f"each of {replications}"
+    return grid.finish(f"{what} of {replications}", environment_notes(cells))
 
 
 def _wide(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
@@ -118,7 +120,8 @@ def _draw_panel(
         _draw_row(panel, row, values[facts.cell], means[facts.cell], colour, band)
     ends = np.array([float(end) for facts in cells for end in means[facts.cell][1:]])
     low, high = _ends(np.append(everything, ends[np.isfinite(ends) & ((ends > 0) | (not log_x))]), log_x)
-    edges = np.geomspace(low, high, bins + 1) if log_x else np.linspace(low, high, bins + 1)
+    spaced: Any = np.geomspace if log_x else np.linspace
+    edges = spaced(low, high, bins + 1)
     for row, facts in enumerate(cells):
         _draw_cloud(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
     for bound in all_bounds(cells[0], column)[:1]:
@@ -143,7 +146,9 @@ def _ends(values: FloatArray, log_x: bool) -> tuple[float, float]:
         room = max((high / low) ** 0.02, 1.01)
         return low / room, high * room
     room = 0.02 * (high - low) or 0.5
-    return min(0.0, low - room) if low < 0.3 * high else low - room, high + room
+    if low < 0.3 * high:  # near enough to show the origin
+        return min(0.0, low - room), high + room
+    return low - room, high + room
 
 
 def _draw_row(panel: Any, row: int, values: FloatArray, interval: tuple[Any, Any, Any], colour: str, band: str) -> None:

@@ -66,7 +66,9 @@ def draw_regret(
         panel = grid.panels[environment]
         _draw_panel(panel, here, bands, labels, log, column)
         grid.head(environment, constants(all_bounds(here[0], column)))
-    what = "share of optimal actions" if column == "optimal" else column.replace("_", " ")
+    what = column.replace("_", " ")
+    if column == "optimal":
+        what = "share of optimal actions"
     return grid.finish(explained(what, band, replications), environment_notes(cells))
 
 
@@ -92,9 +94,11 @@ def _draw_panel(
         panel.plot(facts.checkpoints, height, **upper_line(facts.agent, labels.index(facts.agent)))
     panel.set_ylabel(axis_name(column, cells[0]))
     if column == "optimal":
-        panel.set(ylabel="% optimal action", ylim=(None if "y" in log else 0, 1.02))
+        bottom = None if "y" in log else 0
+        panel.set(ylabel="% optimal action", ylim=(bottom, 1.02))
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
-    log_t, log_y = log_axes(log, "x" if column == "regret" and stationary(cells[0].bound) else "")
+    grows_like_log = column == "regret" and stationary(cells[0].bound)
+    log_t, log_y = log_axes(log, "x" if grows_like_log else "")
     time_axis(panel, max((facts.checkpoints for facts in cells), key=lambda rounds: rounds[-1]), log_t)
     if log_y and any(middle[-1] > 0 for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")

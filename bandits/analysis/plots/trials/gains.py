@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ....errors import NotLogged
+from ....text.labels import prefixed
 from ...results.grouping import grouped
 from ...results.trial_log import NeuralLog
 from ...results.trials.variants import Variant
@@ -44,11 +45,12 @@ def draw_gains(opened: NeuralLog) -> Figure:
     most = max(map(len, tasks.values()))
     across = math.ceil(most / math.ceil(most / _ACROSS))
     width = _LABELS + _PANEL * across
-    lines = [
-        (task, panels[i : i + across], wrapped(_title(task, panels), int(12 * width)) if i == 0 else "")
-        for task, panels in tasks.items()
-        for i in range(0, len(panels), across)
-    ]
+    lines = []
+    for task, panels in tasks.items():
+        title = wrapped(_title(task, panels), int(12 * width))
+        for i in range(0, len(panels), across):
+            lines.append((task, panels[i : i + across], title))
+            title = ""  # only the first line of a task has one
     variants = {
         task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
         for task in tasks
@@ -70,7 +72,8 @@ def draw_gains(opened: NeuralLog) -> Figure:
             ]
             _draw(axis, rows)
             alone = len(_references(tasks[task])) == 1
-            axis.set_xlabel(wrapped(metric if alone else f"{metric}, over {reference}", 30), fontsize=8)
+            label = metric if alone else f"{metric}, over {reference}"
+            axis.set_xlabel(wrapped(label, 30), fontsize=8)
         axes[0].set(ylim=(len(variants[task]) - 0.4, -0.6), yticks=range(len(variants[task])))
         axes[0].set_yticklabels(labels[task], fontsize=7)
         for axis in axes[len(panels) :]:
@@ -84,8 +87,8 @@ def _references(panels: Sequence[Panel]) -> list[str]:
 
 def _title(task: str, panels: Sequence[Panel]) -> str:
     first, *others = _references(panels)
-    title = f"better than {'the reference' if others else first} by"
-    return plain_text(f"{task}: {title}" if task else title)
+    reference = "the reference" if others else first
+    return plain_text(prefixed(task, f"better than {reference} by"))
 
 
 def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
@@ -104,16 +107,19 @@ def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
 
 
 def _draw(axis: Any, rows: Sequence[tuple[int, Gain, bool]]) -> None:
-    """One panel: gains, the line of each, and whether it is a control."""
+    """Draw one panel. Each row has its y coordinate, its gain, and whether it is a control."""
     left, right = _limits([gain for _, gain, control in rows if not control] or [gain for _, gain, _ in rows])
     axis.axvline(0, color="black", linewidth=0.8)
     colour = line_style(0)["color"]
     for y, gain, control in rows:
         style: dict[str, Any] = {"color": "#7F7F7F" if control else colour}
         if not left <= gain.mean <= right:
-            edge, side = (right, "right") if gain.mean > right else (left, "left")
-            axis.plot([edge], [y], marker=">" if side == "right" else "<", **style, clip_on=False)
-            beside: dict[str, Any] = {"xytext": (-8 if side == "right" else 8, 0), "textcoords": "offset points"}
+            if gain.mean > right:
+                edge, side, arrow, shift = right, "right", ">", -8
+            else:
+                edge, side, arrow, shift = left, "left", "<", 8
+            axis.plot([edge], [y], marker=arrow, **style, clip_on=False)
+            beside: dict[str, Any] = {"xytext": (shift, 0), "textcoords": "offset points"}
             axis.annotate(f"{gain.mean:+.3g}", (edge, y), **beside, ha=side, va="center", fontsize=7, **style)
             continue
         if not math.isnan(gain.low):

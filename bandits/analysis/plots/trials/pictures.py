@@ -94,11 +94,12 @@ def _title(task: str, replications: Sequence[int]) -> str:
     numbers = ", ".join(map(str, replications))
     if len(replications) > 1:
         return f"{wrapped(task, 28)}\nreplications {numbers}".lstrip()
-    return wrapped(f"{task}, {numbers}" if task else f"replication {numbers}", 28)
+    label = f"{task}, {numbers}" if task else f"replication {numbers}"
+    return wrapped(label, 28)
 
 
 def _left_out(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str]) -> list[str]:
-    """What has no room."""
+    """Return notes on the images that do not fit into the figure."""
     all_names = {name for _, _, columns in rows for name in columns}
     counts = {"tasks": (len({task for task, _, _ in rows}), len(tasks)), "columns": (len(names), len(all_names))}
     return [f"{n} of {most} {what}: the run folder has them all" for what, (n, most) in counts.items() if n < most]
@@ -176,17 +177,25 @@ def _draw(axis: Any, tensor: NDArray[np.float64], column: float, line: int, narr
     if not known.any():
         return
     least, most = tensor[known].min(), tensor[known].max()
-    share = np.where(known, tensor - least, np.nan) / (most - least) if most > least else np.where(known, 0.5, np.nan)
-    series = (bottom - (bottom - top) * share).reshape(len(tensor) if tensor.ndim else 1, -1)
-    dashes = tuple(DASHES.values()) if 1 < series.shape[1] <= len(DASHES) else ("-",) * series.shape[1]
+    if most > least:
+        share = np.where(known, tensor - least, np.nan) / (most - least)
+    else:
+        share = np.where(known, 0.5, np.nan)
+    steps = len(tensor) if tensor.ndim else 1
+    series = (bottom - (bottom - top) * share).reshape(steps, -1)
+    dashes: tuple[Any, ...] = ("-",) * series.shape[1]
+    if 1 < series.shape[1] <= len(DASHES):
+        dashes = tuple(DASHES.values())
     for i, (values, dash) in enumerate(zip(series.T, dashes, strict=False)):
         axis.plot(np.linspace(left, right, len(series)), values, dash, color=f"C{i % 10}", linewidth=0.9)
 
 
 def _dashes_in_words(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
-    """Which line is which, where a panel has a few: "lines in order: solid, dashed"."""
+    """Return a legend in words for panels with a few lines: "lines in order: solid, dashed"."""
     most = max((tensor.shape[1] for tensor in tensors if tensor.ndim == 2), default=1)
-    return [f"lines in order: {', '.join(list(DASHES)[:most])}"] if 1 < most <= len(DASHES) else []
+    if not 1 < most <= len(DASHES):
+        return []
+    return [f"lines in order: {', '.join(list(DASHES)[:most])}"]
 
 
 def _image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:

@@ -62,9 +62,14 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
             "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
         )
     methods = list(dict.fromkeys(point.method for _, _, points in panels for point in points))
-    columns = min(len(panels), 2 if len(panels) <= 4 else 4)
+    if len(panels) <= 4:
+        columns = min(len(panels), 2)
+        wide, high, letters = 4.6, 3.1, 60
+    else:
+        columns = 4
+        wide, high, letters = 3.2, 2.4, 40
     rows = -(-len(panels) // columns)
-    size = ((4.6 if columns <= 2 else 3.2) * columns, (3.1 if columns <= 2 else 2.4) * rows + 0.5)
+    size = (wide * columns, high * rows + 0.5)
     names = [wrapped(method, int(_LETTERS * size[0])) for method in methods]
     longest = max((len(line) for name in names for line in name.splitlines()), default=1)
     across = max(1, min(6, int(_LETTERS * size[0] / (longest + _HANDLE))))
@@ -75,9 +80,10 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     for axis, (metric, cost, points) in zip(axes, panels, strict=False):
         costs = _draw(axis, points, methods)
         better = points[0].better
-        axis.set_title(wrapped(points[0].variant.task, 60 if columns <= 2 else 40), fontsize=8)
+        axis.set_title(wrapped(points[0].variant.task, letters), fontsize=8)
         axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
-        axis.set_xlabel(plain_text(f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost), fontsize=8)
+        x_label = f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost
+        axis.set_xlabel(plain_text(x_label), fontsize=8)
     for axis in axes[len(panels) :]:
         axis.set_axis_off()
     handles = {label: line for axis in axes for line, label in zip(*axis.get_legend_handles_labels(), strict=True)}
@@ -97,13 +103,15 @@ def _panel(opened: NeuralLog, variants: Sequence[Variant]) -> tuple[str, str, li
         logged = opened.metrics(variant.first)
         if metric in logged:
             row = opened.variant_values(variant, metric).summary(0.95, "t")
-            work = float(opened.variant_values(variant, cost).values.mean()) if cost in logged else 0.0
+            work = 0.0
+            if cost in logged:
+                work = float(opened.variant_values(variant, cost).values.mean())
             points.append(Point(variant, method_of(variant), work, row["mean"], row["low"], row["high"], better))
     return metric, cost, points
 
 
 def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[float]:
-    """One task: points and a line for each method, and the levels of controls; return what methods cost.
+    """Draw the panel of a task: points and a line for each method, and the levels of controls. Return the costs.
 
     Methods that all cost the same, or nothing, stand side by side.
     """
@@ -120,7 +128,10 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
     for i, method in enumerate(methods):
         mine = [point for point in contenders if point.method == method]
         beside = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
-        x = [point.cost * beside if unequal else contenders.index(point) for point in mine]
+        if unequal:
+            x = [point.cost * beside for point in mine]
+        else:
+            x = [contenders.index(point) for point in mine]
         if mine:
             _draw_method(axis, x, mine, {"color": line_style(i)["color"], **marker(i)}, joined=unequal)
     _scale(axis, [point.mean for point in contenders or points])
@@ -176,7 +187,8 @@ def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
             axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
             _write(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
         else:
-            (above if point.mean > high else below).append(f"{point.method}: {number(point.mean, 3)}")
+            outside = above if point.mean > high else below
+            outside.append(f"{point.method}: {number(point.mean, 3)}")
     _write(axis, "\n".join(f"{text} ↑" for text in dict.fromkeys(above)), 0.97, "axes fraction", "top")
     _write(axis, "\n".join(f"{text} ↓" for text in dict.fromkeys(below)), 0.03, "axes fraction", "bottom")
 

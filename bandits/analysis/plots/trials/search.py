@@ -93,7 +93,7 @@ def _style(trial: Ranked) -> dict[str, Any]:
 
 
 def _positions(axis: Any, values: Sequence[Any]) -> Sequence[float]:
-    """Where values lie on the x axis, which gets its scale and ticks."""
+    """Return the x coordinates of a parameter's values, and set the scale and ticks of the axis."""
     if all(type(value) in (int, float) for value in values):
         if min(values) > 0 and max(values) >= _WIDE * min(values):
             axis.set_xscale("log")
@@ -101,7 +101,9 @@ def _positions(axis: Any, values: Sequence[Any]) -> Sequence[float]:
             axis.locator_params(axis="x", integer=True)
         return values
     names = sorted(set(map(str, values)))
-    slanted: dict[str, Any] = {"rotation": 30, "ha": "right"} if len("".join(names)) > 24 else {}
+    slanted: dict[str, Any] = {}
+    if len("".join(names)) > 24:
+        slanted = {"rotation": 30, "ha": "right"}
     axis.set_xticks(range(len(names)), [wrapped(name, 24) for name in names], fontsize=8, **slanted)
     axis.set_xlim(-0.5, len(names) - 0.5)
     return [names.index(str(value)) for value in values]
@@ -114,7 +116,8 @@ def _finish(figure: Figure, axes: Any, opened: NeuralLog, values: list[float]) -
     if not larger and min(finite) > 0 and max(finite) >= _WIDE * min(finite):
         axes[0].set_yscale("log")
     keep_within_share(axes[0], finite)
-    axes[0].set_ylabel(plain_text(f"{opened.search['metric']} ({'larger' if larger else 'smaller'} is better)"))
+    better = "larger" if larger else "smaller"
+    axes[0].set_ylabel(plain_text(f"{opened.search['metric']} ({better} is better)"))
     for axis in axes:
         axis.grid(axis="y", linewidth=0.3)
     handles = {label: line for axis in axes for line, label in zip(*axis.get_legend_handles_labels(), strict=True)}

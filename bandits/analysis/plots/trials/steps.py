@@ -60,7 +60,7 @@ def draw_steps(opened: NeuralLog) -> Figure:
 
 
 def _series(opened: NeuralLog, facts: TrialFacts) -> dict[str, tuple[NDArray[Any], NDArray[Any]]]:
-    """Of each metric with several steps, which all finished replications share: the steps (S,) and values (R, S)."""
+    """Return steps (S,) and values (R, S) of each metric with several steps that all finished replications share."""
     rows = opened.rows(facts)
     series = {}
     for metric in opened.metrics(facts):

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from ....text.comparisons import claim_line, gain_text
+from ....text.labels import prefixed
 from ....text.wording import count
 from ...statistics.comparison import Comparison, Gain, gains_over
 from ..grouping import grouped
@@ -73,31 +74,32 @@ def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
     ]
     methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
     titles = [x.label.removesuffix(f", {x.task.rpartition('=')[2]}") for x in (variant, other)]  # "ddrm, box"
-    for first, second in (titles,) if a.titled or b.titled else (methods, (a.trial_name, b.trial_name), own):
+    candidates = [titles] if a.titled or b.titled else [methods, [a.trial_name, b.trial_name], own]
+    for first, second in candidates:
         if first and second and first != second:
             return first, second
     return variant.label, other.label
 
 
 def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
-    """Variants of a task by the mean of its most telling metric; as declared where nobody says which way is better."""
+    """Sort the variants of a task by the mean of its headline metric; keep their order if no metric has a direction."""
     if (judged := deciding(log, variants)) is None:
         return list(variants)
     metric, way = judged
 
     def rank(variant: Variant) -> float:
-        mean = (
-            float(log.variant_values(variant, metric).values.mean())
-            if metric in log.metrics(variant.first)
-            else math.nan
-        )
-        return math.inf if math.isnan(mean) else -mean if way == "larger" else mean
+        if metric not in log.metrics(variant.first):
+            return math.inf
+        mean = float(log.variant_values(variant, metric).values.mean())
+        if math.isnan(mean):
+            return math.inf
+        return -mean if way == "larger" else mean
 
     return sorted(variants, key=rank)
 
 
 def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
-    """Of each task how the variant that the claim is about does against the reference.
+    """Compare, in each task, the variant that the claim is about with the reference.
 
     Without a declared one it is the best variant that is no control, and without a reference the next best one. After a
     search it is the variant that was found. Tasks of whose metrics nobody says which way is better have no outcome.
@@ -131,22 +133,26 @@ def _of_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequen
 
 
 def in_one_sentence(outcomes: Sequence[Outcome]) -> str:
-    """What a run says, and which controls do better than its best method; empty where it says nothing."""
+    """Summarise the outcomes in a sentence, with the controls that beat the best method; empty without outcomes."""
     controls = Counter(name for outcome in outcomes for name in outcome.ahead)
-    ahead = ", ".join(f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items())
     if not controls:
         return _compared(outcomes)
-    return f"{_compared(outcomes)}. Controls that do better: {ahead if len(outcomes) > 1 else ', '.join(controls)}"
+    ahead = list(controls)
+    if len(outcomes) > 1:
+        ahead = [f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items()]
+    return f"{_compared(outcomes)}. Controls that do better: {', '.join(ahead)}"
 
 
 def _compared(outcomes: Sequence[Outcome]) -> str:
-    """Of a few tasks in full, of many by counting them."""
+    """Describe the outcomes of a few tasks in full, and those of many by counting wins and losses."""
     if len(outcomes) <= _IN_WORDS:
-        return "; ".join(f"{outcome.task}: {outcome.line}" if outcome.task else outcome.line for outcome in outcomes)
+        return "; ".join(prefixed(outcome.task, outcome.line) for outcome in outcomes)
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
     names = {outcome.methods for outcome in outcomes}
-    about, other = names.pop() if len(names) == 1 else ("the best method", "the one that it is compared with")
+    about, other = "the best method", "the one that it is compared with"
+    if len(names) == 1:
+        about, other = names.pop()
     tasks = count(len(outcomes), "task")
     rest = len(outcomes) - better - worse
     if better + worse:

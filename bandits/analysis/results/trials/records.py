@@ -37,12 +37,12 @@ class TrialRecords:
 
     @property
     def folder(self) -> RunFolder | None:
-        """Where the run lies; None for several runs."""
+        """The run folder; None for several runs."""
         return self.folders[0] if len(self.folders) == 1 else None
 
     @cached_property
     def search(self) -> dict[str, Any]:
-        """What `bandits tune` was asked for in this run, and the key of the ``best`` trial; empty for other runs."""
+        """The arguments of `bandits tune` for this run, and the key of the ``best`` trial; empty if it is no search."""
         return {} if self.folder is None else dict(self.folder.facts().get("tuned", {}))
 
     @property

@@ -48,7 +48,7 @@ class Ranked:
 
     @property
     def label(self) -> str:
-        """Its settings in one line."""
+        """The trial's hyperparameters, in one line."""
         return ", ".join(f"{name}={value}" for name, value in self.settings.items()) or self.facts.trial
 
     def as_row(self) -> dict[str, Any]:
@@ -71,7 +71,8 @@ def ranking(log: TrialRecords) -> list[Ranked]:
 
     def order(trial: Ranked) -> tuple[Any, ...]:
         cost = sign * trial.mean if math.isfinite(trial.mean) else math.inf
-        return not trial.is_best, _ORDER.index(trial.state), 0 if trial.state == "finished" else -trial.step, cost
+        reached = 0 if trial.state == "finished" else trial.step
+        return not trial.is_best, _ORDER.index(trial.state), -reached, cost
 
     return sorted(trials, key=order)
 
@@ -91,17 +92,21 @@ def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: 
     settings |= {name: facts.parameters[name] for name in names if name in facts.parameters}
     metric = log.search["metric"]
     is_best = facts.cell == log.search.get("best")
+    state: State
     if metric not in log.metrics(facts):
-        return Ranked(facts, settings, "failed" if has_failed else "not run", 0, 0, math.nan, math.nan, math.nan, False)
+        state = "failed" if has_failed else "not run"
+        return Ranked(facts, settings, state, 0, 0, math.nan, math.nan, math.nan, False)
     step, _, values = log.values(facts, metric)
-    state: State = "stopped" if log.is_stopped(facts) else "finished"
+    state = "stopped" if log.is_stopped(facts) else "finished"
     if np.isfinite(values).all():
         found = mean_interval(values)
         ends = float(found.mean), float(found.low), float(found.high)
     else:
         state = "diverged"
         ends = (math.nan, math.nan, math.nan)
-    return Ranked(facts, settings, "failed" if has_failed else state, step, len(values), *ends, is_best)
+    if has_failed:
+        state = "failed"
+    return Ranked(facts, settings, state, step, len(values), *ends, is_best)
 
 
 def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
@@ -117,20 +122,25 @@ def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
     else:
         spent = f"{count(len(trials), 'trial')}, {count(sum(trial.replications for trial in trials), 'replication')}."
     if not (trials and trials[0].is_best):
-        return ["The search has no winner yet." if "best" not in log.search else "The winner is not selected.", spent]
+        if "best" in log.search:
+            return ["The winner is not selected.", spent]
+        return ["The search has no winner yet.", spent]
     best = trials[0]
-    sure = f" {interval(best.low, best.high)} in {best.replications:,} replications" if best.replications > 1 else ""
-    return [f"Best settings: {best.label}", f"{metric} {number(best.mean)}{sure} at step {best.step:,}. {spent}"]
+    value = number(best.mean)
+    if best.replications > 1:
+        value += f" {interval(best.low, best.high)} in {best.replications:,} replications"
+    return [f"Best settings: {best.label}", f"{metric} {value} at step {best.step:,}. {spent}"]
 
 
 def selection_note(best: Ranked) -> str:
     """A warning of selection bias, with the options of `bandits run` that judge the winner without it."""
     name, own = best.facts.trial_name, best.facts.parameters
-    typed = {
-        key: own[key] if isinstance(own[key], str) else json.dumps(own[key]) for key in best.settings if key in own
-    }
-    words = [word for key, value in typed.items() for word in ("--set", f"{name}.{key}={value}")]
-    words = [*(["--agents", name] if "trial" in best.settings else []), *words, "--seed", str(int(best.facts.seed) ^ 1)]
+    words = ["--agents", name] if "trial" in best.settings else []
+    for key in best.settings:
+        if key in own:
+            typed = own[key] if isinstance(own[key], str) else json.dumps(own[key])
+            words += ["--set", f"{name}.{key}={typed}"]
+    words += ["--seed", str(int(best.facts.seed) ^ 1)]  # any other seed
     return (
         "The best of many values is too optimistic. To judge it on new seeds, give 'bandits run' the experiment with "
         f"any --model and --set of the search, and {shlex.join(words)}"

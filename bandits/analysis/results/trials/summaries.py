@@ -139,7 +139,8 @@ def comparisons(
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
     chosen = references(variants, against)
     pairs: list[Comparison] = []
-    for compared in [name for name in every if name not in counts] if metric is None else [metric]:
+    metrics = [name for name in every if name not in counts] if metric is None else [metric]
+    for compared in metrics:
         for asked in dict.fromkeys(variant.first.asked for variant in variants):
             here = [i for i, variant in enumerate(variants) if variant.first.asked == asked and compared in logged[i]]
             reference = next((variants[i].label for i in here if i in chosen), None)
@@ -164,8 +165,11 @@ def _family(
     better = direction(metric, variants)
     last = max(logged.step for logged in values)
     task = variants[0].task
+    title = f"{metric}, {task}" if task else metric
+    same_step = len({logged.step for logged in values}) == 1
+    when = f"step {last}" if same_step else "the last step"
     pairs = compare_samples(
-        f"{metric}, {task}" if task else metric,
+        title,
         [logged.sample(variant.label, variant.first.seed) for variant, logged in zip(variants, values, strict=True)],
         t=last,
         horizon=last,
@@ -173,7 +177,7 @@ def _family(
         alpha=alpha,
         level=level,
         larger_is_better=better == "larger",
-        when=f"step {last}" if len({logged.step for logged in values}) == 1 else "the last step",
+        when=when,
         judged=better is not None,
         against=against,
     )
@@ -215,7 +219,8 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
         variant.first.cell: str([variant.first.asked, *(parameter(variant).get(name) for name in by)])
         for variant in variants
     }
-    means = table["mean"].fillna(-np.inf if better == "larger" else np.inf)  # NaN is no better than any number
+    worst = -np.inf if better == "larger" else np.inf
+    means = table["mean"].fillna(worst)  # NaN is no better than any number
     groups = means.groupby(table["cell"].map(agree), sort=False)
     rows = groups.idxmax() if better == "larger" else groups.idxmin()
     return table.loc[rows].assign(candidates=groups.size().to_numpy()).reset_index(drop=True)
@@ -243,7 +248,9 @@ def direction(metric: str, variants: Sequence[Variant]) -> str | None:
     """Whether "larger" or "smaller" is better; None where nobody says."""
     if metric in LARGER_IS_BETTER or any(metric in variant.first.larger_is_better for variant in variants):
         return "larger"
-    return "smaller" if any(metric in variant.first.smaller_is_better for variant in variants) else None
+    if any(metric in variant.first.smaller_is_better for variant in variants):
+        return "smaller"
+    return None
 
 
 def _counts(log: TrialRecords, variants: Sequence[Variant]) -> set[str]:

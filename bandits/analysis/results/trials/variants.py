@@ -88,13 +88,15 @@ class TrialFacts:
 
     @property
     def network(self) -> str:
-        """Which network it has."""
+        """The parameters that identify the trial's network, as a key."""
         return _text({name: self.parameters.get(name) for name in self.pooled})
 
     @property
     def asked(self) -> str:
-        """What is asked of it: equal for trials that can be compared."""
-        return _text([self.trial_name, {name: self.parameters.get(name) for name in self.task}]) if self.task else ""
+        """The trial's task as a key: equal for trials that can be compared."""
+        if not self.task:
+            return ""
+        return _text([self.trial_name, {name: self.parameters.get(name) for name in self.task}])
 
     @property
     def own(self) -> dict[str, Any]:
@@ -121,7 +123,7 @@ class Values:
     networks: IntArray | None = None
 
     def sample(self, agent: str, noise: str) -> Sample:
-        """What is compared."""
+        """Return the values as a sample for paired tests."""
         if self.items is None:
             return Sample(agent, noise, self.replications, self.values)
         return Sample(agent, noise, self.replications, self.values, (self.items, self.networks))
@@ -135,7 +137,9 @@ class Values:
             items = n
             networks = 1
         else:
-            networks_of = np.zeros(len(self.items), dtype=np.int64) if self.networks is None else self.networks
+            networks_of = self.networks
+            if networks_of is None:
+                networks_of = np.zeros(len(self.items), dtype=np.int64)
             estimate = crossed_mean(self.values, self.items, networks_of, level)
             ends = (estimate.mean, estimate.low, estimate.high)
             items = estimate.items
@@ -167,7 +171,7 @@ class Variant:
 
     @property
     def first(self) -> TrialFacts:
-        """One of the trials."""
+        """The variant's first trial, which stands for all of them."""
         return self.trials[0]
 
     @property
@@ -201,9 +205,13 @@ def _labels(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
         vary = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
         of_task = inside({name: facts.parameters[name] for name in facts.task if name in vary})
         of_variant = inside({name: value for name, value in facts.own.items() if name in vary})
-        task = ", ".join(part for part in (facts.trial_name if several else "", of_task) if part)
-        label = facts.trial if facts.plain or facts.titled else of_variant or facts.trial_name
-        labels.append((label, task if facts.task else ""))
+        task = [facts.trial_name, of_task] if several else [of_task]
+        if not facts.task:
+            task = []
+        label = of_variant or facts.trial_name
+        if facts.plain or facts.titled:
+            label = facts.trial
+        labels.append((label, ", ".join(filter(None, task))))
     if len(set(labels)) == len(labels):
         return labels
     return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
