@@ -40,7 +40,7 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
 
 
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
-    """The experiment with those of its trials that the lists name; with all if there is no list."""
+    """Restrict the experiment to the trials that the lists name; keep all if there is no list."""
     specs = experiment.trials
     if _additions(specs, lists):
         raise BadParameter("adding with --agents +NAME or --agent does not work with neural experiments")
@@ -82,19 +82,19 @@ def _matching(specs: Sequence[Spec], name: str, parameters: dict[str, Any]) -> l
         if parameter not in own:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, own)}")
         values = [(spec, plain(spec.parameters[parameter])) for spec in named if parameter in spec.parameters]
-        named = [spec for spec, value in values if _is(value, wanted)]
+        named = [spec for spec, value in values if _has_value(value, wanted)]
         if not named:
             known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
             raise BadParameter(f"--agents: '{name}' has no {parameter} = {wanted} here, but {known}")
     return named
 
 
-def _is(value: Any, wanted: Any) -> bool:
-    """Whether a parameter has the value wanted; an agent, whether it has that name and those parameters."""
+def _has_value(value: Any, wanted: Any) -> bool:
+    """Return whether a parameter has the wanted value; for an agent, the wanted name and parameters."""
     if not isinstance(value, Spec):
         return bool(value == wanted)
     name, parameters = _call(str(wanted), "--agents")
-    return name == value.name and all(_is(plain(value.parameters.get(key)), v) for key, v in parameters.items())
+    return name == value.name and all(_has_value(plain(value.parameters.get(key)), v) for key, v in parameters.items())
 
 
 def _words(spec: Spec) -> set[str]:

@@ -33,7 +33,7 @@ def setting_of(entry: Entry) -> str:
 
 
 def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
-    """Entries by `setting_of`: those without a setting, the core settings, the others by name, and plug-ins."""
+    """Group entries by `setting_of`: no setting first, then the core settings, others by name, and plug-ins."""
     order = {folder: i for i, folder in enumerate(("", *_FIRST))}
     groups: dict[str, list[Entry]] = {}
     for entry in sorted(entries, key=lambda e: (not e.built_in, order.get(_folder(e), len(order)), setting_of(e))):

@@ -50,7 +50,7 @@ def _environments(lists: Sequence[str], own: Sequence[Spec] = ()) -> list[Spec]:
 def with_changes(
     declared: Experiment | NeuralExperiment, changes: Changes, settings: Settings
 ) -> tuple[Any, list[str]]:
-    """The experiment as asked for, and what the user should know of it."""
+    """Apply the options to an experiment. Return it, and remarks for the user."""
     if isinstance(declared, NeuralExperiment):
         return _changed_trials(declared, changes, settings)
     return _changed_agents(declared, changes, settings), []
@@ -81,7 +81,9 @@ def _changed_agents(declared: Experiment, changes: Changes, settings: Settings) 
         declared = declared.summarised()
     elif changes.log is not None:
         declared = declared.replace(block=1)
-    return declared.replace(shuffle_arms=True) if changes.shuffle_arms else declared
+    if changes.shuffle_arms:
+        declared = declared.replace(shuffle_arms=True)
+    return declared
 
 
 def _changed_trials(declared: NeuralExperiment, changes: Changes, settings: Settings) -> tuple[Any, list[str]]:

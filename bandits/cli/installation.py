@@ -64,7 +64,7 @@ def list_(
 
 def _explain(entry: Entry, as_json: bool) -> None:
     """Print the docstrings of a built-in entry's module and of its class, and its parameters."""
-    documented = []
+    documented: list[object] = []
     defaults = {}
     if entry.origin.startswith("bandits."):
         documented.append(sys.modules.get(entry.origin))

@@ -42,7 +42,7 @@ def note_on_stopped(opened: NeuralLog, at: int | None) -> str:
 
 
 def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
-    """The claim of the experiment, and one sentence on what this run says of it."""
+    """Print the claim of the experiment, and one sentence on the outcome of this run."""
     if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
         say(f"Claim: {claim}")
     if sentence := in_one_sentence(outcomes_of(opened, comparisons)):

@@ -166,7 +166,7 @@ class Changes(TrialChanges):
     trace: Annotated[bool, Option("--trace", help="Record the action of every round, with its probability.")] = False
 
     def typed(self, *names: str) -> dict[str, Any]:
-        """The values of those of these options that were typed."""
+        """Return the values of the named options, as far as the user gave them."""
         return {name: value for name in names if (value := getattr(self, name)) is not None}
 
 

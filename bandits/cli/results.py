@@ -132,12 +132,12 @@ def show(
         raise BadParameter("--column does not work with --best METRIC, which shows that metric")
     if isinstance(opened, Log):
         summary = rows = summary_rows(opened, at, column=column)
+    elif best is None:
+        summary = opened.summary(at, metric=column)
+        rows = summary.to_dict("records")
     else:
         for_each = names_in([by]) if by else ()
-        if best is None:
-            summary = opened.summary(at, metric=column)
-        else:
-            summary = opened.best(best, for_each, at)
+        summary = opened.best(best, for_each, at)
         rows = summary.to_dict("records")
     _name_damaged(opened)
     _note_stopped(opened, at)
@@ -337,7 +337,7 @@ def plot(
 
 
 def _labels(typed: list[str], log: Log) -> dict[str, str]:
-    """Each NAME=LABEL as a pair. Both may have equals signs: the name is the longest that the log has."""
+    """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
     known = {label for facts in log.cells for label in (facts.agent, facts.environment)}
     labels = {}
     for text in typed:

@@ -82,7 +82,9 @@ def _print(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
 
 def _columns(text: str | None) -> list[str] | None:
     """Names of columns, which commas separate."""
-    return None if text is None else [name.strip() for name in text.split(",")]
+    if text is None:
+        return None
+    return [name.strip() for name in text.split(",")]
 
 
 def _roles(text: str | None) -> dict[str, str]:

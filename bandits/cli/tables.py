@@ -53,7 +53,7 @@ def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
 
 
 def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Sequence[str] = ()) -> None:
-    """Mean of each metric of each variant, grouped by metric and task, in order of declaration; below it what it cost.
+    """Print the mean of each metric and variant, in a table for each metric and task; then the counts of work.
 
     Args:
         summary: Rows of `NeuralLog.summary`.
@@ -204,7 +204,7 @@ def print_finding(finding: Finding) -> None:
 
 
 def _shortened(labels: Sequence[str]) -> dict[str, str]:
-    """Short labels of trials, once what they share has been printed."""
+    """Print the parameters that all trials share, and return their labels without these."""
     short, shared = tell_apart(labels)
     for line in shared:
         say(line)
@@ -212,7 +212,7 @@ def _shortened(labels: Sequence[str]) -> dict[str, str]:
 
 
 def _print_trials(title: str, columns: Sequence[str], rows: Sequence[Sequence[str]]) -> None:
-    """A table of trials in `WIDTH` letters; what is counted alike in all rows stands above it."""
+    """Print a table of trials within `WIDTH` columns; counts that are equal in all rows move into its title."""
     by_column = dict(zip(columns, zip(*rows, strict=True), strict=True))
     alike = [name for name in ("step", "replications", "networks") if len(set(by_column.get(name, ()))) == 1]
     facts = "".join(f"   {name} {by_column[name][0]}" for name in alike)

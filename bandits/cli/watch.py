@@ -63,7 +63,7 @@ def watch(run: str | Path, *, pause: float = 2.0) -> None:
     """Look at a run every ``pause`` seconds until it is over, then print its table; Ctrl-C leaves it running."""
     console = Console()
     drawn = console.is_terminal and "utf" in (console.encoding or "").lower()
-    looks = _looks(run, pause)
+    looks = _poll(run, pause)
     last = None
     try:
         if drawn:
@@ -85,7 +85,7 @@ def watch(run: str | Path, *, pause: float = 2.0) -> None:
 
 
 def look(run: str | Path) -> Look:
-    """Read what is finished now."""
+    """Read the finished part of a run."""
     log = load_regret(run)
     if log.folder is None:
         raise UsageError(f"{run} matches {len(log.folders)} runs: choose one to watch")
@@ -93,8 +93,8 @@ def look(run: str | Path) -> Look:
     return Look(log, status, {facts.cell: log.curve(facts) for facts in log.cells})
 
 
-def _looks(run: str | Path, pause: float) -> Iterator[Look]:
-    """Look again and again, until the run is over or nobody plays it."""
+def _poll(run: str | Path, pause: float) -> Iterator[Look]:
+    """Poll a run until it is over or abandoned."""
     done = -1
     news = time.monotonic()
     while True:

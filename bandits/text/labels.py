@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 
 
 def split(text: str) -> list[str]:
-    """Parts between commas; those inside brackets belong together, as in ``lin_ts(ridge=1, sd=0.5)``."""
+    """Split a text at commas, except inside brackets, as in ``lin_ts(ridge=1, sd=0.5)``."""
     parts = [""]
     depth = 0
     for letter in text:
@@ -20,7 +20,7 @@ def split(text: str) -> list[str]:
 
 
 def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[str]:
-    """Names that commas separate. Commas in brackets separate nothing, nor do those in one of these titles."""
+    """Split lists of names at commas, except inside brackets and inside one of these titles."""
     names = []
     for parts in map(split, lists):
         while parts:
@@ -31,7 +31,7 @@ def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[
 
 
 def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
-    """Each label by the parameters that not all of its name share, and lines that say what they share.
+    """Shorten labels to the parameters that distinguish them. Return these, and lines with the shared parameters.
 
     The parameters of a mapping stand for themselves, and what is None or empty is left out. Where all labels have one
     name it stands in the line alone. Labels that would not be told apart so are left as they are.
@@ -68,7 +68,7 @@ def as_call(name: str, arguments: Sequence[str]) -> str:
 
 
 def wrapped(label: str, width: int) -> str:
-    """The label on lines of so many letters, broken between its parameters only; a longer one has its own line."""
+    """Wrap a label to a width, breaking it only between parameters; a longer parameter has its own line."""
     name = label.partition("(")[0]
     inside = label.partition("(")[2]
     lines = [f"{name}("] if inside else [""]
@@ -91,13 +91,13 @@ def _parts(label: str) -> tuple[str, list[str]]:
     for part in split(call[2]):
         _, equals, value = part.partition("=")
         if equals and value.startswith("{") and value.endswith("}"):
-            parts += [_of_mapping(inner) for inner in split(value[1:-1]) if inner]
+            parts += [_as_assignments(inner) for inner in split(value[1:-1]) if inner]
         elif not (equals and value == "None"):
             parts.append(part)
     return call[1], parts
 
 
-def _of_mapping(inner: str) -> str:
+def _as_assignments(inner: str) -> str:
     """``'gamma': 0.1`` as ``gamma=0.1``."""
     name, _, value = inner.partition(":")
     return f"{name.strip().strip(chr(39))}={value.strip().strip(chr(39))}"

@@ -24,13 +24,17 @@ def number(value: float, digits: int = 4) -> str:
         return str(value)
     if value != 0 and (abs(value) >= 10 ** (digits + 2) or abs(value) < 1e-3):
         return f"{value:.{digits - 1}e}"
-    decimals = max(0, digits - 1 - math.floor(math.log10(abs(value)))) if value else 0
+    decimals = 0
+    if value:
+        decimals = max(0, digits - 1 - math.floor(math.log10(abs(value))))
     return f"{value:,.{min(decimals, digits)}f}"
 
 
 def interval(low: float, high: float, digits: int = 4) -> str:
     """An interval for people, a dash where there is none."""
-    return "-" if math.isnan(low) else f"[{number(low, digits)}, {number(high, digits)}]"
+    if math.isnan(low):
+        return "-"
+    return f"[{number(low, digits)}, {number(high, digits)}]"
 
 
 def count_text(count: float) -> str:
@@ -97,7 +101,9 @@ def for_json(value: Any) -> Any:
         return {name: for_json(entry) for name, entry in value.items()}
     if isinstance(value, tuple | list):
         return [for_json(entry) for entry in value]
-    return None if isinstance(value, float) and not math.isfinite(value) else value
+    if isinstance(value, float) and not math.isfinite(value):
+        return None
+    return value
 
 
 def rounded_up(n: float) -> int:

@@ -23,17 +23,17 @@ def say(text: object, stream: IO[str] | None = None) -> None:
 
 
 def remark(text: object) -> None:
-    """Print one line on stderr: an error, a warning, or what a user should know beside the results."""
+    """Print one line on stderr: an error, a warning or a note."""
     say(text, sys.stderr)
 
 
 def hand_over(text: str) -> None:
-    """Print text for programs to stdout as it is, such as CSV or LaTeX, made safe by what wrote it."""
+    """Print machine-readable text, such as CSV or LaTeX, to stdout unchanged: the caller has escaped it."""
     print(text.removesuffix("\n"))
 
 
 def print_json(data: object) -> None:
-    """Print one line of JSON that every parser reads: null stands for what is no finite number."""
+    """Print one line of strict JSON, with null for NaN and infinities."""
     hand_over(json.dumps(for_json(data)))
 
 

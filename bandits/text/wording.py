@@ -37,7 +37,9 @@ def file_size(n: float) -> str:
 
 def listed(names: Sequence[str], last: str) -> str:
     """Names in a sentence, with "and" or "or" before the last: "a, b and c"."""
-    return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"
+    if len(names) == 1:
+        return names[0]
+    return f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
 def some(names: Sequence[str], last: str, rest: str = "more") -> str:
@@ -48,7 +50,7 @@ def some(names: Sequence[str], last: str, rest: str = "more") -> str:
 
 
 def visible(text: str) -> str:
-    r"""Text in which what would steer a terminal, end a line or reorder letters stands as its escape: ``\x1b``."""
+    r"""Escape characters that would steer a terminal, end a line or reorder letters, as in ``\x1b``."""
     return _STEERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 

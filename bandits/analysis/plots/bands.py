@@ -131,7 +131,7 @@ def _draw_band(panel: Any, band: Band, i: int, label: str) -> None:
 
 
 def thinned(n: int, most: int = MOST_POINTS) -> IntArray:
-    """At most so many of n checkpoints, first and last among them, good on a linear and on a logarithmic axis."""
+    """Select up to ``most`` of n checkpoints, with the first and last, to suit linear and logarithmic axes alike."""
     if n <= most:
         return np.arange(n)
     half = most // 2

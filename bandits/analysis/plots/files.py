@@ -24,7 +24,7 @@ _DPI = {"default": 150, "publication": 300}  # of PNG files, and of pictures of 
 
 @dataclass(frozen=True)
 class Saved:
-    """A figure's file, and what it shows in words: for publications, its caption."""
+    """The path of a saved figure, and its caption."""
 
     path: Path
     caption: str
@@ -88,7 +88,7 @@ def save_kinds(
     width: str | None = None,
     **choices: Any,
 ) -> tuple[list[Saved], list[str]]:
-    """Save several kinds of a log: "all" stands for those that it holds. Each takes those of the choices that it can.
+    """Save several kinds of figure; "all" stands for every kind that fits the log. Each gets the options that it takes.
 
     ``place`` is where the log came from; the other arguments are those of `save`.
 

@@ -23,7 +23,7 @@ def limit_height(
     wide: float = 1.0,
     upper: Mapping[str, float] | None = None,
 ) -> None:
-    """End the axis as `height_of` says, and name what leaves it and what coincides.
+    """Limit the y axis by `height_of`, and annotate the curves that leave it or coincide.
 
     Args:
         panel: Axes with a linear scale.
@@ -40,7 +40,9 @@ def limit_height(
     top, leaving = height_of(curves, theory, least)
     leaving += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
     panel.set_ylim(lowest, top)
-    notes = ["ends above the panel: " + ", ".join(leaving)] if leaving else []
+    notes = []
+    if leaving:
+        notes.append("ends above the panel: " + ", ".join(leaving))
     _annotate(
         panel,
         [*notes, *("same curve: " + ", ".join(names) for names in _coinciding(curves))],

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
-from ...protocol import method
+from ...interfaces import SupportsArmIndex, supports
 from .panels import Grid
-from .style import line_style
+from .style import line_style, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -45,9 +45,10 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     world = cell.build_environment(streams)
     player = cell.build_agent(world, Streams(seed, 2))
     policy: Any = player.agent if isinstance(player, DelayedAgent) else player
-    index = method(policy, "index")
+    state: Any = policy  # its arrays are no part of the protocol
+    has_state = all(isinstance(getattr(state, name, None), np.ndarray) for name in ("mean", "pulls"))
     n_arms = world.problem.n_arms
-    if index is None or not all(isinstance(getattr(policy, name, None), np.ndarray) for name in ("mean", "pulls")):
+    if not (has_state and supports(policy, SupportsArmIndex)):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
     if n_arms > MOST:
         raise BadParameter(f"{environment.label} has {n_arms} arms, but this figure shows at most {MOST}")
@@ -55,13 +56,14 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     out = np.empty((n_arms, 2))
     for t in range(1, horizon + 1):
         context = world.observe(t)
-        index(t, out)
-        known = policy.pulls[:, 0] > 0
-        means[t - 1, known] = policy.mean[known, 0]
+        policy.index(t, out)
+        known = state.pulls[:, 0] > 0
+        means[t - 1, known] = state.mean[known, 0]
         indices[t - 1, known] = out[known, 0]
         action = player.act(t, context)
         player.update(t, action, world.step(t, action))
-    grid = Grid.of([environment.label], [f"arm {k}" for k in range(n_arms)])
+    names = world.problem.arm_names or [f"arm {k}" for k in range(n_arms)]
+    grid = Grid.of([environment.label], names)
     panel = grid.panels[environment.label]
     rounds = np.arange(1, horizon + 1)
     true = getattr(world, "means", None)
@@ -69,7 +71,7 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
         style = line_style(k)
         panel.fill_between(rounds, means[:, k], indices[:, k], color=style["color"], alpha=0.12, linewidth=0, zorder=1)
         panel.plot(rounds, indices[:, k], color=style["color"], linewidth=0.8, zorder=2)
-        panel.plot(rounds, means[:, k], **style, label=f"arm {k}", zorder=3)
+        panel.plot(rounds, means[:, k], **style, label=plain_text(names[k]), zorder=3)
         if isinstance(true, np.ndarray) and true.ndim == 2 and len(true) == n_arms:
             panel.axhline(true[k, 0], color=style["color"], linewidth=0.8, linestyle=":")
     panel.set_xscale("log")

@@ -92,8 +92,10 @@ class Grid:
             columns = min(columns, max(1, int(style.width / 2.2)))
         columns = -(-many // -(-many // columns))  # no emptier last row than need be
         wide, high = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
-        if style.width is not None:
-            high = min(high, 0.5 + 0.55 * style.width / columns) if size is None else 0.7 * high
+        if style.width is not None and size is None:
+            high = min(high, 0.5 + 0.55 * style.width / columns)
+        elif style.width is not None:
+            high *= 0.7
         rows = -(-many // columns)
         width = style.width or max(wide * columns, 7.2)
         legend_rows = -(-len(names) // _legend_columns(names, width))
@@ -121,7 +123,7 @@ class Grid:
             return
         size = current().sizes["head"]
         width = int((current().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
-        text = wrapped(line, width) if len(line) <= width else wrapped(environment, width)
+        text = wrapped(line if len(line) <= width else environment, width)
         if remark and len(line) > width:
             text += "\n" + wrapped(remark, width)
         self.panels[environment].set_title(text, fontsize=size, linespacing=current().spacing)
@@ -133,7 +135,8 @@ class Grid:
         ``missing`` says why environments are not shown, by their label. Of the user's own figure, only the axes change:
         the first gets the legend, and there is no title.
         """
-        notes = [*notes, f"Not shown: {not_shown(missing)}"] if missing else notes
+        if missing:
+            notes = [*notes, f"Not shown: {not_shown(missing)}"]
         style = current()
         width = self.figure.get_figwidth()
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
@@ -197,7 +200,9 @@ def axis_name(column: str, facts: CellInfo) -> str:
     name = column.replace("_", " ")
     if column in ("regret", "reward"):
         name = f"cumulative {name}"
-    return name if facts.n_learners is None else f"{name} of all learners"
+    if facts.n_learners is not None:
+        name += " of all learners"
+    return name
 
 
 def moment(cells: Iterable[CellInfo], at: int | None, word: str = "at") -> str:

@@ -20,7 +20,7 @@ _FORMER_NAMES = {  # in the runs of releases up to 0.2.0
 
 
 def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
-    """The environment's bound, and those beside it; none for another log column than regret."""
+    """Return the environment's lower bounds, the main one first; none for a column other than regret."""
     if column != "regret":
         return []
     if facts.bound is None:
@@ -81,4 +81,6 @@ def no_ratio(facts: CellInfo) -> str:
     if facts.bound is None:
         return "no bound is known"
     late = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]
-    return "" if (facts.bound.at(late) > 0).all() else "the bound is 0"
+    if (facts.bound.at(late) > 0).all():
+        return ""
+    return "the bound is 0"

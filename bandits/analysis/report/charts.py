@@ -88,7 +88,7 @@ def _style(i: int) -> dict[str, Any]:
 
 
 def compact(values: FloatArray | Iterable[float], digits: int = 5) -> list[float | int | None]:
-    """Numbers with so many significant digits, in few letters; None for what is no finite number."""
+    """Round numbers to some significant digits, for short JSON; NaN and infinities become None."""
     return [_rounded(value, digits) for value in values]
 
 

@@ -65,7 +65,7 @@ def _hash(script: str) -> str:
 
 
 def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Html:
-    """The top of a page: the name, who won and how surely, and then what was run.
+    """Return the header of a report: the experiment's name, its outcome, and its size.
 
     Args:
         facts: What run.json holds.

@@ -50,7 +50,9 @@ def build_page(
     runs = [folder.facts() for folder in opened.folders]
     paths = [folder.place for folder in opened.folders]
     finished = summary["replications"].tolist() == [facts.replications for facts in opened.cells]
-    facts = runs[0] if len(runs) == 1 else facts_together(runs, finished=finished)
+    facts = runs[0]
+    if len(runs) > 1:
+        facts = facts_together(runs, finished=finished)
     data = chart_data(drawn)
     summary = _with_growth_and_chance(opened, summary)
     stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # they stand in a table of their own
@@ -98,13 +100,15 @@ def _head(opened: Log, facts: Mapping[str, Any], environments: Sequence[str], co
 
 
 def _left_out(facts: Mapping[str, Any]) -> list[Html]:
-    """Pairs that cannot play, those of one agent and one reason together."""
+    """Return the section on pairs that cannot play, grouped by agent and reason."""
     groups = grouped(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
     lines = [
         f"{agent} on {', '.join(pair['environment'] for pair in pairs)}: {reason}"
         for (agent, reason), pairs in groups.items()
     ]
-    return [section("Left out", as_list(lines))] if lines else []
+    if not lines:
+        return []
+    return [section("Left out", as_list(lines))]
 
 
 def _answers(opened: Log) -> list[Html]:

@@ -32,7 +32,7 @@ def search_top(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: 
 
 
 def _best(opened: NeuralLog, best: Ranked) -> Html:
-    """All parameters and metrics of the winner, and where its files are."""
+    """Return the section on the best trial: its parameters, its metrics and the path of its files."""
     facts = best.facts
     metrics = {name: number(float(opened.values(facts, name)[2].mean())) for name in opened.metrics(facts)}
     lines = [*best.settings.items(), *metrics.items()]

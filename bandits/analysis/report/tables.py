@@ -130,7 +130,9 @@ def _matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[
 
 def _signs(pair: Comparison) -> tuple[str, str]:
     """Return the signs of a difference for a row whose agent is better, and for one whose agent is worse."""
-    return ("+", "−") if pair.column in LARGER_IS_BETTER else ("−", "+")
+    if pair.column in LARGER_IS_BETTER:
+        return "+", "−"
+    return "−", "+"
 
 
 def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:

@@ -66,7 +66,7 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
 
 
 def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
-    """Build the page of a neural run: who won, the claim, quality against work, pictures; then all else, folded.
+    """Build the page of a neural run: outcome, claim, quality against work and images; all else is folded.
 
     Args:
         opened: Its log.
@@ -106,8 +106,10 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
 
 
 def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
-    """The claim of the experiment, and what came out in each task."""
-    parts = [html("<p><b>Claim:</b> {claim}</p>", claim=claim)] if claim else []
+    """Return the section on the experiment's claim, with the outcome of each task."""
+    parts = []
+    if claim:
+        parts.append(html("<p><b>Claim:</b> {claim}</p>", claim=claim))
     if outcomes:
         parts += notes([HOW_SURE])
     if len(outcomes) > 1:
@@ -116,7 +118,7 @@ def _claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
 
 
 def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
-    """Figures of these kinds, with what is said of them."""
+    """Return the figures of these kinds, with their notes."""
     parts = []
     for kind in kinds:
         if kind in figures:
@@ -128,7 +130,7 @@ def _drawn(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
 
 
 def _folded(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
-    """A fold for each metric, the most telling first, with a table for each task; and one for what it cost."""
+    """Return a fold for each metric, headline metrics first, with a table for each task; and a fold for the costs."""
     summary = opened.summary()
     labels, shared = opened.short_labels()
     names = {
@@ -234,7 +236,7 @@ def _counts(rows: pd.DataFrame) -> list[Html]:
 
 
 def _trainings(opened: NeuralLog) -> list[Html]:
-    """The models that trials used, with what they were measured to be."""
+    """Return a fold on the trained models that trials used, with their measured quality."""
     lines = []
     for facts in opened.cells:
         if facts.kind != "training":
@@ -242,4 +244,6 @@ def _trainings(opened: NeuralLog) -> list[Html]:
         last = opened.rows(facts).to_pandas().groupby("metric")["value"].last()
         measured = ", ".join(f"{name} {number(value)}" for name, value in last.items())
         lines.append((facts.trial, f"{measured or 'not trained yet'} ({number(facts.seconds, 3)} s)"))
-    return [fold("Trained models", facts_table(lines))] if lines else []
+    if not lines:
+        return []
+    return [fold("Trained models", facts_table(lines))]

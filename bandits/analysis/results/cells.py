@@ -21,7 +21,7 @@ __all__ = ["CellInfo", "Source", "by_environment", "choose", "contradictions", "
 
 
 class Source(NamedTuple):
-    """A logged cell within one that pools several seeds: its key, its seed, and what is added to its replications."""
+    """One seed's part of a pooled cell: its key, its seed, and the offset of its replication numbers."""
 
     cell: str
     seed: str
@@ -101,7 +101,7 @@ class CellInfo:
 
     @property
     def noise(self) -> str:
-        """Cells with the same value, on the same environment, have the same noise in each replication."""
+        """A key for common random numbers: on one environment, cells with equal keys have equal noise."""
         return f"{self.shared_seed or self.seed} ({self.streams})"
 
     @property

@@ -69,11 +69,11 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
     """
-    kind, owner, parameter = _meant(cells, target)
+    kind, owner, parameter = _resolve_parameter(cells, target)
     points = _points(cells, kind, owner, parameter)
-    of_family = _of_family(points, kind)
+    of_family = _values_by_family(points, kind)
     if max(map(len, of_family.values()), default=0) < 2:
-        only = sorted(set().union(*of_family.values())) if of_family else []
+        only = sorted(set[str]().union(*of_family.values()))
         raise BadParameter(_not_varied(cells, target, kind, parameter, only))
     if kind == "environment":
         points = _joined(points)
@@ -115,7 +115,9 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
         sweep = replace(sweep, values=list(known.values()))
         if sweep.numeric:
             sweep.values.sort()
-    names = sweep.values if sweep.numeric else [shown_value(value) for value in sweep.values]
+    names = sweep.values
+    if not sweep.numeric:
+        names = [shown_value(value) for value in names]
     rows: dict[tuple[str, str], dict[Any, float]] = {}
     for point in sweep.points:
         if point.value is None and sweep.kind == "environment":
@@ -149,23 +151,23 @@ def _joined(points: Sequence[Point]) -> list[Point]:
         curves = [point.curve for point in members]
         values = {json.dumps(point.value) for point in members}
         if len(set(curves)) == len(values) == len(members) > 1:
-            called[panel, agent] = _called(curves, agent)
+            called[panel, agent] = _shared_title(curves, agent)
     return [replace(p, curve=called.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
 
 
-def _of_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
+def _values_by_family(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
     """The values of a parameter, as JSON, within each family: it varies where one has two."""
     groups = grouped((point for point in points if point.value is not None), lambda point: point.family(kind))
     return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
 
 
 def _axes(cells: Sequence[CellInfo]) -> list[str]:
-    """The parameters that make an axis, such as ``agent.c``: those that only differ from agent to agent do not."""
+    """Return the swept parameters, such as ``agent.c``; one that only differs between agents is not swept."""
     axes = []
     for target in varied(cells):
         kind, _, parameter = target.partition(".")
         points = _points(cells, kind, "", parameter)
-        if any(len(values) > 1 for values in _of_family(points, kind).values()):
+        if any(len(values) > 1 for values in _values_by_family(points, kind).values()):
             axes.append(target)
     return axes
 
@@ -174,7 +176,7 @@ def _names(facts: CellInfo) -> tuple[str, str]:
     return facts.environment, facts.agent
 
 
-def _meant(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
+def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
     """Kind, registered name (or nothing) and name of the parameter that is meant.
 
     Raises:
@@ -200,8 +202,12 @@ def _meant(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
 def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Assign each cell its panel, its curve and its value of the parameter."""
     groups = grouped(cells, lambda facts: facts.name_of(kind))
-    apart = {name: _apart(alike, kind, parameter) for name, alike in groups.items() if owner in ("", name)}
-    called = {name: _called([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
+    apart = {
+        name: _distinguishing_parameters(alike, kind, parameter)
+        for name, alike in groups.items()
+        if owner in ("", name)
+    }
+    called = {name: _shared_title([getattr(facts, kind) for facts in groups[name]], name) for name in apart}
     points = []
     for facts in cells:
         name = facts.name_of(kind)
@@ -217,7 +223,7 @@ def _points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) ->
     return points
 
 
-def _apart(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, list[Any] | None]:
+def _distinguishing_parameters(alike: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, list[Any] | None]:
     """Return the other parameters in which cells of one registered name differ.
 
     A parameter that changes in step with the swept one, as in a joint sweep, maps to all its values; others to None.
@@ -238,7 +244,7 @@ def _settings(facts: CellInfo, kind: str) -> dict[str, Any]:
     return {**facts.parameters_of(kind), "seed": facts.seed, "T": facts.horizon}
 
 
-def _called(labels: Sequence[str], name: str) -> str:
+def _shared_title(labels: Sequence[str], name: str) -> str:
     """Return the title that all labels share before their brackets; otherwise the registered name."""
     titles = {label.rpartition("(")[0].strip() for label in labels}
     if len(titles) == 1:

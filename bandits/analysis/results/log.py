@@ -274,7 +274,7 @@ def _open(place: str | Path | Sequence[str | Path], skip_damaged: bool) -> Any:
 
 
 def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> Log:
-    """Like `load`, but only for runs with regret, and without a warning about failed cells.
+    """Open a run as `load` does, but refuse a neural one, and do not warn about failed cells.
 
     Raises:
         NotLogged: The run is neural, and has no regret.
@@ -289,7 +289,7 @@ def load_regret(place: str | Path | Sequence[str | Path], *, skip_damaged: bool 
 
 
 def _paths(place: str | Path | Sequence[str | Path]) -> list[str]:
-    """Every run folder once: a list as it is, a pattern as the run folders that match it."""
+    """Expand a path, a list or a pattern to run folders, each once."""
     if not isinstance(place, str | Path):
         paths = list(dict.fromkeys(str(path) for entry in place for path in _paths(entry)))
         if not paths:

@@ -33,7 +33,7 @@ from ...numerics.arrays import FloatArray
 
 
 def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> FloatArray:
-    """Return pseudo-values (M, C), one for each half of the log: their mean is the replications', their error the log's.
+    """Return a pseudo-value for each half of the log, (M, C): with the replications' mean, and the log's error.
 
     Args:
         values: Reward of each replication, (R, C).
@@ -66,9 +66,8 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
 def _in_groups(values: FloatArray, m: int) -> FloatArray:
     """Means of m groups of replications, or each replication in turn where there are fewer: (m, C), with mean 0."""
     n = len(values)
-    if n < m:
-        means = values[np.arange(m) % n]
-    else:
+    means = values[np.arange(m) % n]  # with fewer replications than halves, they repeat
+    if n >= m:
         means = np.stack([values[k::m].mean(axis=0) for k in range(m)])
     centred: FloatArray = means - means.mean(axis=0)
     return centred

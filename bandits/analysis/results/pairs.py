@@ -116,8 +116,12 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     rows = []
     column = log.column(column)
     sign = cost_sign(column)
-    design = {} if log.folder is None else log.folder.facts().get("sequential", {})
-    settled = verdicts(log) if column == design.get("column") else None
+    design = {}
+    if log.folder is not None:
+        design = log.folder.facts().get("sequential", {})
+    settled = None
+    if column == design.get("column"):
+        settled = verdicts(log)
     for environment, cells in by_environment(log.cells).items():
         t = _common_round(cells, at)
         cells = _comparable(log, cells, column)
@@ -211,7 +215,7 @@ def verdicts(log: Records) -> pd.DataFrame | None:
 
 
 def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[CellInfo, CellInfo]], FloatArray]:
-    """Every pair of agents of every environment, and second minus first of replications 0 .. most - 1: (R, m).
+    """Return all pairs of agents within environments, and second minus first in replications 0 .. most - 1: (R, m).
 
     Of a column where more is better, first minus second: less is better in what is returned.
     """
@@ -276,7 +280,9 @@ def _common_round(cells: Sequence[CellInfo], at: int | None) -> int:
     horizons = sorted({facts.horizon for facts in cells})
     if at is None and len(horizons) > 1:
         shared = set.intersection(*(set(facts.checkpoints.tolist()) for facts in cells))
-        remedy = f"choose a round to compare at, such as --at {max(shared)}" if shared else "they share no checkpoint"
+        remedy = "they share no checkpoint"
+        if shared:
+            remedy = f"choose a round to compare at, such as --at {max(shared)}"
         raise BadParameter(f"agents on {cells[0].environment} were played for {horizons} rounds: {remedy}")
     return max(facts.checkpoint(at) for facts in cells)
 

@@ -123,7 +123,7 @@ class Reader:
         return self._has[key]
 
     def _cached(self, facts: CellInfo, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
-        """Tables, tests and figures ask for the same values again and again; they are read again if a run went on."""
+        """Read values through a cache, since tables and figures ask for them repeatedly. New parts invalidate it."""
         parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
         if (key := (what, facts.cell, *parts)) in self._cache:
             return self._cache[key]
@@ -163,7 +163,7 @@ class Reader:
     def _pieces(
         self, facts: CellInfo, columns: Sequence[str] | None, *, outlines: bool
     ) -> Iterator[tuple[IntArray, Any]]:
-        """Like `tables`; with ``outlines``, the outline of the column stands in for rows where a part holds it.
+        """Yield the pieces of `tables`; with ``outlines``, a part's stored outline of the column replaces its rows.
 
         A run of an earlier release has `LATER_COLUMNS` only in the parts that were added since: the others are skipped.
         """
@@ -258,7 +258,9 @@ def _as_array(facts: CellInfo, table: pa.Table, replications: int) -> Any:
     if pa.types.is_nested(table.column(0).type):
         width.append(values.size // table.num_rows)
     values = values.reshape(replications, rounds, facts.learners, *width)
-    return values.sum(axis=2) if facts.learners > 1 else values[:, :, 0]
+    if facts.learners > 1:
+        return values.sum(axis=2)
+    return values[:, :, 0]
 
 
 def _single(values: Any, column: str) -> FloatArray:
@@ -273,7 +275,7 @@ def _single(values: Any, column: str) -> FloatArray:
 
 
 def _in_order(replications: IntArray, values: FloatArray) -> tuple[IntArray, FloatArray]:
-    """Both by the number of the replication; only several runs can bring them in another order."""
+    """Sort replications and their values by replication; they can be out of order only if several runs are read."""
     if (replications[1:] > replications[:-1]).all():
         return replications, values
     order = np.argsort(replications, kind="stable")

@@ -130,7 +130,9 @@ class Records:
     @property
     def total(self) -> str:
         """The cumulative column that all cells have: regret, or reward where some regret is unknown."""
-        return "reward" if any(facts.regret_unknown for facts in self.cells) else "regret"
+        if any(facts.regret_unknown for facts in self.cells):
+            return "reward"
+        return "regret"
 
     def by_metric(self) -> list[Records]:
         """The parts of the log whose environments name the same metric."""
@@ -156,7 +158,7 @@ class Records:
         return self._read(facts, column, at)
 
     def singles(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
-        """Like `values`, and refuse a metric of which a summarised log has only the mean."""
+        """Return `values` of single replications; refuse a metric of which a summarised log has only the mean."""
         numbers, values = self.values(facts, column, at)
         if facts.block > 1 and values.size and np.isnan(values).all():
             raise NotLogged(f"a summarised log has only the mean of {column}: run with --log full for its spread")
@@ -178,7 +180,7 @@ class Records:
             return np.zeros(0, dtype=np.int64), np.zeros(shape)
 
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
-        """Like `values`, for means, with their intervals and tests.
+        """Return the independent values on which means, intervals and tests rest; usually these are `values`.
 
         Of a log that was summarised, these are the means of the blocks. Where all replications replay one log, they are
         its pseudo-values: see `bandits.analysis.results.one_log`.
@@ -281,10 +283,12 @@ class Records:
                 "the run did not record how often each arm was played: run it again with --pulls "
                 "(in Python: extras=('pulls',))"
             ) from None
-        return np.concatenate(plays) if plays else np.empty((0, 0), dtype=np.int64)
+        if not plays:
+            return np.empty((0, 0), dtype=np.int64)
+        return np.concatenate(plays)
 
     def _outline(self, facts: CellInfo, column: str) -> Outline:
-        """Like that of the reader, and empty where only other cells have the column."""
+        """Return the outline of a column from the reader; an empty one if only other cells have the column."""
         try:
             return self._reader.outline(facts, column)[1]
         except NotLogged as error:

@@ -32,7 +32,9 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
 
     def setup(facts: CellInfo) -> str:
         """Replays of a log stay apart: each seed has its own halves of the log, and more replays are no more data."""
-        return facts.cell if facts.regret_unknown else setups.get(facts.run, facts.run)
+        if facts.regret_unknown:
+            return facts.cell
+        return setups.get(facts.run, facts.run)
 
     labelled = _with_environment_labels(joined(cells, setup))
     alike = grouped(labelled, lambda facts: (facts.environment, facts.agent))
@@ -40,7 +42,7 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
 
 
 def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
-    """Cells of several runs, each once, and those that differ only in their seed as one; it has the first one's key.
+    """Join the cells of several runs: drop repeats, and pool cells that differ only in their seed under the first key.
 
     Args:
         cells: Cells of all runs.
@@ -95,7 +97,7 @@ def _setup(run: Mapping[str, Any]) -> str:
 
 
 def _over_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:
-    """Cells of one environment, those that differ only in their seed as one.
+    """Pool the cells of one environment that differ only in their seed.
 
     Replications are numbered on from seed to seed, in all cells alike, so equal numbers still mean equal noise.
     """

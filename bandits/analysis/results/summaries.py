@@ -194,7 +194,9 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
         }
         frames.append(pd.DataFrame(_named(facts) | facts_of_arms))
     columns = "cell environment agent arm t replications plays low high bound"
-    return pd.concat(frames, ignore_index=True) if frames else frame([], columns)
+    if not frames:
+        return frame([], columns)
+    return pd.concat(frames, ignore_index=True)
 
 
 def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFrame:
@@ -307,4 +309,6 @@ def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
             if messages.any():
                 return None
             return "unknown whether it shares outside the network: load its plug-in"
-    return "shares outside the network: no messages to count" if declared else None
+    if declared:
+        return "shares outside the network: no messages to count"
+    return None

@@ -34,7 +34,9 @@ def _rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
 
 def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
     """Return the tables of a summary, and their notes. Best-arm agents are listed by samples, not by regret."""
-    stopped = {facts.cell for facts in answering(log)} if column == "regret" else set()
+    stopped = set()
+    if column == "regret":
+        stopped = {facts.cell for facts in answering(log)}
     rows = [row for row in _rows(summary) if row["cell"] not in stopped]
     best_arm = answer_tables(answers(log)) if stopped else []
     return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
@@ -46,7 +48,8 @@ def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -
     notes = []
     for part in log.by_metric():
         rows = summary_rows(part, at, column=part.column())
-        rows = rows if speed else [row | {"run_steps_per_s": float("nan")} for row in rows]
+        if not speed:
+            rows = [row | {"run_steps_per_s": nan} for row in rows]
         own_tables, own_notes = tables_and_notes(part, rows, part.column())
         tables += own_tables
         notes += own_notes
@@ -56,10 +59,10 @@ def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -
 def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
     """The summary of a log column as one table for each environment and number of rounds, the best agent first."""
     groups = grouped(_rows(summary), lambda row: (row["environment"], row["t"]))
-    return [_of_environment(rows, column) for rows in groups.values()]
+    return [_environment_table(rows, column) for rows in groups.values()]
 
 
-def _of_environment(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
+def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
     rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
@@ -92,11 +95,13 @@ def share_of_uniform(summary: Summary) -> dict[str, list[str]]:
     """The column with regret in per cent of uniform play's, and its interval; none where that is unknown."""
     shares = [[100 * row.get(f"share_of_uniform{end}", nan) for end in ("", "_low", "_high")] for row in _rows(summary)]
     texts = [f"{number(mean, 3)} {interval(low, high, 3)}".removesuffix(" -") for mean, low, high in shares]
-    return {} if all(isnan(mean) for mean, _, _ in shares) else {"% of uniform": texts}
+    if all(isnan(mean) for mean, _, _ in shares):
+        return {}
+    return {"% of uniform": texts}
 
 
 def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
-    """`Log.pivot` as one table for each environment; ``what`` says which means they are."""
+    """Format `Log.pivot` as one table for each environment; ``what`` describes its means in the title."""
     return [
         TextTable(
             f"{environment}   {what}, by {pivot.columns.name}",

@@ -48,7 +48,7 @@ class NeuralLog(TrialRecords):
     """
 
     def short_labels(self) -> tuple[dict[str, str], list[str]]:
-        """By cell, what tells each trial from the others; and of each registered name, what its trials share.
+        """Return a short label for each cell, and lines with the parameters that all trials of a name share.
 
         Titles stay; and so do all labels where there is one trial only, or short ones would not be unique.
         """
@@ -114,7 +114,7 @@ class NeuralLog(TrialRecords):
             BadParameter: There is no such trial, or there are several.
             NotLogged: The trial did not save this tensor.
         """
-        facts = self._called(trial)
+        facts = self._trial_named(trial)
         saved = self.kept(facts)
         if name not in saved:
             raise NotLogged(f"{facts.trial} has no tensor '{name}'.{did_you_mean(name, saved)} It has: {sorted(saved)}")
@@ -145,14 +145,14 @@ class NeuralLog(TrialRecords):
             trial: Label of the trial, its name, or its key.
             replication: Its number.
         """
-        saved = self._saved(self._called(trial))
+        saved = self._saved(self._trial_named(trial))
         return {r["name"]: r["file"] for r in saved if r.get("file") is not None and r["replication"] == replication}
 
     def _saved(self, facts: TrialFacts) -> Iterator[dict[str, Any]]:
         for table in self._folder_of(facts).tensors(facts.cell):
             yield from table.to_pylist()
 
-    def _called(self, trial: str) -> TrialFacts:
+    def _trial_named(self, trial: str) -> TrialFacts:
         named = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]
         named = named or [facts for facts in self.trials if trial == facts.trial_name]
         if len(named) != 1:

@@ -109,7 +109,9 @@ class _Test:
         effect = self.result.effect_size
         if not self.paired:
             effect /= math.sqrt(2)
-        return math.inf if self.pairs else replications_needed(effect, alpha, power)
+        if self.pairs:
+            return math.inf
+        return replications_needed(effect, alpha, power)
 
 
 @dataclass(frozen=True)
@@ -175,7 +177,7 @@ class Comparison:
         return pair_line(vars(self))
 
     def as_row(self) -> dict[str, Any]:
-        """Every field and the line: a row of `bandits.Log.compare`."""
+        """Return all fields and the sentence, as a row of `bandits.Log.compare`."""
         row = vars(self) | {"line": self.line}
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
@@ -219,7 +221,7 @@ def compare_samples(
     ordered = sorted(samples, key=lambda sample: sign * float(sample.values.mean()))
     reference = only if against is None else against
     tests = [_test(a, b, level, sign) for a, b in _pairs_with(ordered, reference)]
-    others = [] if only is None else [sample for sample in ordered if sample.agent != only]
+    others = [sample for sample in ordered if only is not None and sample.agent != only]
     rest = _p_values(others, sign)
     p_holm = holm(np.concatenate([[test.result.p for test in tests], rest]))
     family = len(p_holm)
@@ -280,7 +282,7 @@ def reference_of(pairs: Sequence[Comparison]) -> str | None:
 
 
 def gains_over(pairs: Sequence[Comparison], reference: str) -> dict[str, Gain]:
-    """By agent, how much better than the reference it is."""
+    """Return each agent's gain over the reference."""
     gains = {}
     for pair in pairs:
         agent = pair.other if pair.agent == reference else pair.agent
@@ -303,13 +305,17 @@ def _pairs_with(samples: Sequence[Sample], agent: str | None) -> list[tuple[Samp
 
 def _p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
     """The p-values of all pairs."""
-    if samples and len(samples[0].values) <= TOGETHER and all(_alike(sample, samples[0]) for sample in samples):
+    if (
+        samples
+        and len(samples[0].values) <= TOGETHER
+        and all(_directly_paired(sample, samples[0]) for sample in samples)
+    ):
         values = sign * np.stack([sample.values for sample in samples])
         return np.concatenate([paired_p_values(row, values[i + 1 :]) for i, row in enumerate(values)])
     return np.array([_test(a, b, 0.95, sign).result.p for a, b in combinations(samples, 2)])
 
 
-def _alike(a: Sample, b: Sample) -> bool:
+def _directly_paired(a: Sample, b: Sample) -> bool:
     """Whether the values of two agents are paired as they stand."""
     together = a.crossed is None and b.crossed is None and a.noise == b.noise
     return together and np.array_equal(a.replications, b.replications)
@@ -327,7 +333,7 @@ def _test(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     else:
         result = independent_test(sign * a.values, sign * b.values, level)
     if result.difference < 0:
-        a, b, result = b, a, _turned(result)
+        a, b, result = b, a, _swapped(result)
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
@@ -350,7 +356,7 @@ def _crossed_test(a: Sample, b: Sample, level: float, sign: float) -> tuple[Test
     return result, f"{count(estimate.values, 'pair')} ({of})"
 
 
-def _turned(result: TestResult) -> TestResult:
+def _swapped(result: TestResult) -> TestResult:
     """Swap the two agents of a comparison."""
     low, high = -result.high, -result.low
     return replace(result, difference=-result.difference, low=low, high=high, effect_size=-result.effect_size)

@@ -130,7 +130,9 @@ def _table(values: FloatArray, items: IntArray, networks: IntArray) -> tuple[Flo
 def _variance(parts: FloatArray) -> float:
     """Variance of a sum of n independent parts that add up to 0; that of a single part is not known, and left out."""
     n = len(parts)
-    return float(n / (n - 1) * (parts @ parts)) if n > 1 else 0.0
+    if n < 2:
+        return 0.0
+    return float(n / (n - 1) * (parts @ parts))
 
 
 def _ends(off: FloatArray, counts: FloatArray, level: float, seed: int, resamples: int) -> tuple[float, float]:

@@ -48,7 +48,7 @@ class Group:
     sd: float | None = None
 
     def __post_init__(self) -> None:
-        """Refuse what no group has.
+        """Reject impossible sizes, means and standard deviations.
 
         Raises:
             BadParameter: There are no visitors, or a rate is not between 0 and 1.
@@ -73,7 +73,9 @@ class Group:
     @property
     def spread(self) -> float:
         """Standard deviation of a value."""
-        return math.sqrt(self.mean * (1 - self.mean)) if self.sd is None else self.sd
+        if self.sd is None:
+            return math.sqrt(self.mean * (1 - self.mean))
+        return self.sd
 
 
 @dataclass(frozen=True)
@@ -129,7 +131,9 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
         if min(first.n, second.n) < 2 or math.isnan(error):
             return Difference(gap, math.nan, math.nan, math.nan)
         if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # each has one value: a permutation test
-            p = min(2 / float(comb(first.n + second.n, first.n)), 1.0) if gap else 1.0
+            p = 1.0
+            if gap:
+                p = min(2 / float(comb(first.n + second.n, first.n)), 1.0)
             return Difference(gap, gap, gap, p)
         freedom = error**4 / sum(part**2 / (group.n - 1) for part, group in zip(parts, (first, second), strict=True))
         half = -float(stdtrit(freedom, tail)) * error
@@ -176,7 +180,9 @@ def _score(first: Group, second: Group, gap: float) -> float:
     c = first.n * first.mean * gap * (1 - gap) / n
     q = a**3 - 1.5 * a * b + c / 2
     root = math.copysign(math.sqrt(max(a * a - b, 0.0)), q)
-    angle = (math.pi + math.acos(min(max(q / root**3, -1.0), 1.0))) / 3 if root else 0.0
+    angle = 0.0
+    if root:
+        angle = (math.pi + math.acos(min(max(q / root**3, -1.0), 1.0))) / 3
     rate = min(max(2 * root * math.cos(angle) - a, 0.0, -gap), 1.0, 1.0 - gap)
     variance = rate * (1 - rate) / first.n + (rate + gap) * (1 - rate - gap) / second.n
     distance = second.mean - first.mean - gap
@@ -224,15 +230,15 @@ def best_of(groups: Sequence[Group]) -> tuple[FloatArray, FloatArray]:
     def counts(group: Group) -> tuple[float, float]:
         return 1 + group.n * group.mean, 1 + group.n * (1 - group.mean)
 
-    def quantiles(group: Group) -> Any:
+    def quantiles(group: Group) -> FloatArray:
         if group.sd is None:
-            return betaincinv(*counts(group), at)
-        return group.mean + error(group) * stdtrit(group.n - 1, at)
+            return np.asarray(betaincinv(*counts(group), at))
+        return np.asarray(group.mean + error(group) * stdtrit(group.n - 1, at))
 
-    def cdf(group: Group, x: FloatArray) -> Any:
+    def cdf(group: Group, x: FloatArray) -> FloatArray:
         if group.sd is None:
-            return betainc(*counts(group), x)
-        return stdtr(group.n - 1, (x - group.mean) / error(group))
+            return np.asarray(betainc(*counts(group), x))
+        return np.asarray(stdtr(group.n - 1, (x - group.mean) / error(group)))
 
     x = np.sort(np.concatenate([quantiles(group) for group in groups]))
     below = np.array([cdf(group, x) for group in groups])

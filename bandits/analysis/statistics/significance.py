@@ -85,7 +85,7 @@ def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
 
 
 def cochran(values: FloatArray) -> float:
-    """``25 * skewness ** 2``: from so many values on, a t test at 5 % errs in at most about 6 %.
+    """Cochran's rule, ``25 * skewness ** 2``: with at least so many values, a t test at 5 % errs in at most about 6 %.
 
     A rule of thumb of Cochran (Sampling Techniques, 1977), quoted from memory. A few values that are far from all
     others make a distribution skewed, such as those of an agent that rarely finds the best arm.
@@ -132,7 +132,7 @@ def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95)
         return _unknown(difference, n)
     spread = math.sqrt(float(first.var(ddof=1) + second.var(ddof=1)))
     if spread <= 1e-9 * max(np.abs(first).max(), np.abs(second).max()):  # rounding, as in `t_tests`
-        effect = math.copysign(math.inf, difference) if difference else 0.0
+        effect = effect_size(difference, 0.0)
         p = 1.0
         if difference:
             p = min(1.0, 2 / math.comb(len(first) + len(second), len(first)))
@@ -164,4 +164,6 @@ def replications_needed(effect_size: float, alpha: float, power: float) -> float
     z_a = -float(ndtri(alpha / 2))
     z_b = float(ndtri(power))
     needed = math.ceil(((z_a + z_b) / effect_size) ** 2 + z_a**2 / 2)
-    return float(max(2, needed)) if needed <= MOST_REPLICATIONS else math.inf
+    if needed <= MOST_REPLICATIONS:
+        return float(max(2, needed))
+    return math.inf

@@ -77,7 +77,9 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
     batched, single = together.run(0, size), alone.run(0, few)  # also loads and warms up
     taken = [(seconds_per_seed(together, size), seconds_per_seed(alone, few)) for _ in range(repeats)]
     fast, slow = (statistics.median(column) for column in zip(*taken, strict=True))
-    busy, note = _gpu_busy(lambda: together.run(0, size)) if kind == "cuda" else (None, _NO_GPU)
+    busy, note = None, _NO_GPU
+    if kind == "cuda":
+        busy, note = _gpu_busy(lambda: together.run(0, size))
     return {
         "what": f"digit UNet in float32, DDIM with {length} steps",
         "device": single.facts["device"],
@@ -91,14 +93,14 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         "alone_seeds_per_s": round(1 / slow, 3),
         "ratio": round(slow / fast, 3),
         "ratio_target": RATIO_TARGET,
-        "largest_difference": _apart(batched.rows, single.rows),
+        "largest_difference": _largest_difference(batched.rows, single.rows),
         "gpu_busy": busy,
         "gpu_busy_target": BUSY_TARGET,
         "gpu_note": note,
     }
 
 
-def _apart(batched: pa.Table, single: pa.Table) -> float:
+def _largest_difference(batched: pa.Table, single: pa.Table) -> float:
     """Largest relative difference of the values that both logged; rows are sorted by replication."""
     a, b = (table["value"].to_numpy()[: len(single)] for table in (batched, single))
     return float(np.max(np.abs(a - b) / np.maximum(1.0, np.abs(b))))
@@ -119,7 +121,7 @@ def _gpu_busy(work: Callable[[], Any]) -> tuple[float | None, str]:
 
 
 def busy_share(work: Callable[[], Any], read: Callable[[], float], seconds: float, every: float = 0.05) -> float:
-    """Mean of what ``read`` says while the work is done again and again for so many seconds.
+    """Return the mean of ``read()``, sampled while the work is repeated for some seconds.
 
     The first half is not counted: what a driver reports is about the time before.
     """

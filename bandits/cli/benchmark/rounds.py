@@ -111,7 +111,7 @@ def median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
 
 
 def _on_one_thread(play: Callable[[int], object], horizon: int) -> None:
-    """Idle threads of BLAS would count as CPU time. Without threadpoolctl, ``OMP_NUM_THREADS=1`` does the same."""
+    """Limit BLAS to one thread: idle ones count as CPU time. Without threadpoolctl, set ``OMP_NUM_THREADS=1``."""
     with ExitStack() as stack:
         with suppress(ImportError):
             from threadpoolctl import threadpool_limits

@@ -41,26 +41,26 @@ class Workload:
     with_blas: Callable[[int], object] | None = None
 
 
-def _even(low: float, high: float, n_arms: int = 10) -> list[float]:
+def _evenly_spaced(low: float, high: float, n_arms: int = 10) -> list[float]:
     return [float(value) for value in np.linspace(low, high, n_arms)]
 
 
-def _both(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
+def _few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
     return with_arms(n_arms), with_arms(MANY_ARMS)
 
 
 def _noise(i: int, j: int) -> float:
-    """Return the noise level of the edge from arm i to j: variances are the 100 quantiles of exp(N(0, 1/2)), scattered."""
+    """Return the noise level from arm i to j: the variances are the 100 quantiles of exp(N(0, 1/2)), scattered."""
     return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
 
 
 def _side_observations(percent: int) -> Spec:
-    """Ten arms, each of which shows itself and so many of the others."""
+    """Return an instance of ten arms, each of which observes itself and this percentage of the others."""
     sigma = [
         [_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
         for i in range(10)
     ]
-    return environment("gaussian_side_observations", means=_even(0.0, 0.9), sigma=sigma)
+    return environment("gaussian_side_observations", means=_evenly_spaced(0.0, 0.9), sigma=sigma)
 
 
 def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
@@ -74,13 +74,15 @@ def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Worklo
     return Workload(name, what, agent(agent_name), world, at_most=(2, 1000), with_blas=partial(loop, d, 10))
 
 
-_GAUSSIAN = _both(lambda n: environment("gaussian", means=_even(0.0, 0.9, n), sd=_even(0.8, 1.2, n)))
-_BERNOULLI = _both(lambda n: environment("bernoulli", means=_even(0.1, 0.6, n)))
-_LINEAR = _both(lambda n: environment("linear", n_arms=n, n_features=10))
-_POPULATION = _both(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
+_GAUSSIAN = _few_and_many_arms(
+    lambda n: environment("gaussian", means=_evenly_spaced(0.0, 0.9, n), sd=_evenly_spaced(0.8, 1.2, n))
+)
+_BERNOULLI = _few_and_many_arms(lambda n: environment("bernoulli", means=_evenly_spaced(0.1, 0.6, n)))
+_LINEAR = _few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
+_POPULATION = _few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
 _SPARSE = _side_observations(30)  # so that the program has something to solve
 _LARGE = environment(
-    "gaussian_side_observations", means=_even(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
+    "gaussian_side_observations", means=_evenly_spaced(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
 )
 
 WORKLOADS = (

@@ -162,7 +162,7 @@ class _Panel:
         self.theory = {ONE: 1.0} if self.ratio else self._bounds()
 
     def heights(self) -> FloatArray:
-        """Every value that is drawn, of the bounds the positive ones."""
+        """Return all y values that are drawn; of the bounds, only positive ones."""
         theory = [value for value in [*self.theory.values(), *self.levels] if value > 0]
         return np.concatenate([*self.curves.values(), np.array(theory, dtype=np.float64)])
 

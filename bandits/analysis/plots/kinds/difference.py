@@ -91,13 +91,13 @@ def _reference(opened: Log, cells: list[CellInfo], name: str | None, shown: set[
         known = [facts for facts in cells if not np.isnan(means.get(facts.cell, np.nan))]
         return min(known, key=lambda facts: means[facts.cell], default=None) or cells[0]
     choose(opened.cells, [name])  # says what there is
-    named = [facts for facts in cells if facts.agent == name] or _called(cells, name)
+    named = [facts for facts in cells if facts.agent == name] or _cells_named(cells, name)
     if len(named) > 1:
         raise BadParameter(f"reference {name} is ambiguous: choose one of {', '.join(facts.agent for facts in named)}")
     return named[0] if named else None
 
 
-def _called(cells: list[CellInfo], name: str) -> list[CellInfo]:
+def _cells_named(cells: list[CellInfo], name: str) -> list[CellInfo]:
     try:
         return choose(cells, [name])
     except BadParameter:

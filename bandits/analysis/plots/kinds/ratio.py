@@ -79,7 +79,7 @@ def draw_ratio(
 
 
 def _over_bound(band: Band, facts: CellInfo) -> Band:
-    """From round 10 on: earlier, ln t is so small that the ratio says nothing."""
+    """Divide regret by the bound, from round 10 on: earlier, ln t is so small that the ratio says nothing."""
     late = band.t >= min(10, facts.horizon)
     assert facts.bound is not None
     cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])

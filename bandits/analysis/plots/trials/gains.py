@@ -96,7 +96,7 @@ def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
 
 
 def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
-    """By task, its metrics of which it is known which way is better."""
+    """Return the panels of each task: one for each metric that has a direction."""
     groups = grouped(opened.comparisons(), lambda pair: (pair.task, pair.column))
     tasks: dict[str, list[Panel]] = {}
     for (task, metric), pairs in groups.items():

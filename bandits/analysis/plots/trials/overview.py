@@ -24,7 +24,7 @@ _LINE = 0.17  # inches
 
 
 def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
-    """Draw what a report of the run begins with; pictures of one replication for each task, if it kept any.
+    """Draw the overview of a neural run, with the images of one replication for each task if it kept any.
 
     Args:
         opened: Log of the run.

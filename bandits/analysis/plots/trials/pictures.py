@@ -54,7 +54,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
         raise NotLogged("no trial kept a tensor")
     rows = _rows(tasks, each or max(1, MOST_ROWS // len(tasks)), 1)
     names = _in_order(rows)[:MOST_COLUMNS]
-    drawn = [tensor for _, (r,), tensors in rows for tensor in _of(tensors, r)]
+    drawn = [tensor for _, (r,), tensors in rows for tensor in _tensors_of(tensors, r)]
     images = [image for tensor in drawn if (image := _image(tensor)) is not None]
     high = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
     wide = high if len(images) == len(drawn) else 1.5 * high
@@ -82,7 +82,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
 
 
 def _rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
-    """At most ``each`` rows of a task. Replications that are left over stand beside them, up to ``blocks`` in a row."""
+    """Lay out at most ``each`` rows of a task. Further replications stand beside them, up to ``blocks`` in a row."""
     rows: list[Row] = []
     for task, columns in tasks.items():
         shown = sorted({r for kept in columns.values() for r in kept})[: each * blocks]
@@ -106,7 +106,7 @@ def _left_out(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str
 
 
 def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
-    """By task, the columns of the grid: their names, and of each its tensors by replication.
+    """Return the columns of the grid for each task: their names, and their tensors by replication.
 
     A column that repeats the first in every task, as a control repeats the measurement, is merged with it.
     """
@@ -117,17 +117,23 @@ def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
     if not grids or not grids[0]:
         return tasks
     first, *others = grids[0]
-    same = [n for n in others if n != LAST and all({first, n} <= g.keys() and _alike([g[first], g[n]]) for g in grids)]
+    same = [
+        n
+        for n in others
+        if n != LAST and all({first, n} <= g.keys() and _shared_tensors([g[first], g[n]]) for g in grids)
+    ]
     titles = {first: " = ".join([first, *same])}
     return {task: {titles.get(n, n): kept for n, kept in grid.items() if n not in same} for task, grid in tasks.items()}
 
 
 def _columns(opened: NeuralLog, methods: Mapping[str, Variant]) -> dict[str, Kept]:
-    """Tensors that all methods share, those of each, and the truth."""
+    """Return a task's columns: the tensors that all methods share, those of each method, and the ground truth."""
     kept = {method: opened.kept(variant.first) for method, variant in methods.items()}
     names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
     shared = {
-        name: tensors for name in names if (tensors := _alike([own[name] for own in kept.values() if name in own]))
+        name: tensors
+        for name in names
+        if (tensors := _shared_tensors([own[name] for own in kept.values() if name in own]))
     }
     own = [name for name in names if name not in shared]
     columns: dict[str, Kept] = {name: shared[name] for name in shared if name != LAST}
@@ -136,8 +142,8 @@ def _columns(opened: NeuralLog, methods: Mapping[str, Variant]) -> dict[str, Kep
     return columns | {name: shared[name] for name in shared if name == LAST}
 
 
-def _alike(tensors: Sequence[Kept]) -> Kept | None:
-    """Tensors that are the same for several methods."""
+def _shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
+    """Return the tensors if several methods kept equal ones; otherwise None."""
     first = tensors[0]
     same = all(
         other.keys() == first.keys() and all(np.array_equal(other[r], first[r]) for r in first) for other in tensors[1:]
@@ -154,7 +160,7 @@ def _in_order(rows: Sequence[Row]) -> list[str]:
     return sorted(positions, key=lambda name: (name == LAST, positions[name]))
 
 
-def _of(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
+def _tensors_of(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
     return [kept[replication] for kept in columns.values() if replication in kept]
 
 
@@ -177,10 +183,9 @@ def _draw(axis: Any, tensor: NDArray[np.float64], column: float, line: int, narr
     if not known.any():
         return
     least, most = tensor[known].min(), tensor[known].max()
+    share = np.where(known, 0.5, np.nan)  # a constant series lies in the middle
     if most > least:
         share = np.where(known, tensor - least, np.nan) / (most - least)
-    else:
-        share = np.where(known, 0.5, np.nan)
     steps = len(tensor) if tensor.ndim else 1
     series = (bottom - (bottom - top) * share).reshape(steps, -1)
     dashes: tuple[Any, ...] = ("-",) * series.shape[1]
@@ -199,7 +204,7 @@ def _dashes_in_words(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
 
 
 def _image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:
-    """Values in [0, 1], (H, W) or (H, W, 3); None for what is no image."""
+    """Convert a tensor to an image in [0, 1], (H, W) or (H, W, 3); None if it is not one."""
     if tensor.ndim != 3 or tensor.shape[0] not in (1, 3):
         return None
     tensor = tensor[0] if tensor.shape[0] == 1 else np.moveaxis(tensor, 0, -1)

@@ -128,9 +128,8 @@ def _draw(axis: Any, points: Sequence[Point], methods: Sequence[str]) -> list[fl
     for i, method in enumerate(methods):
         mine = [point for point in contenders if point.method == method]
         beside = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
-        if unequal:
-            x = [point.cost * beside for point in mine]
-        else:
+        x = [point.cost * beside for point in mine]
+        if not unequal:  # all cost the same, so they stand side by side
             x = [contenders.index(point) for point in mine]
         if mine:
             _draw_method(axis, x, mine, {"color": line_style(i)["color"], **marker(i)}, joined=unequal)
@@ -176,7 +175,7 @@ def _scale(axis: Any, values: Sequence[float]) -> None:
 
 
 def _draw_levels(axis: Any, points: Sequence[Point]) -> None:
-    """Controls as lines with their names; of those far outside, names and values stand at the edge."""
+    """Draw controls as labelled horizontal lines; for a control far outside, write its name and value at the edge."""
     above: list[str] = []
     below: list[str] = []
     for point in points:

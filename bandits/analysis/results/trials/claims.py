@@ -49,7 +49,7 @@ class Outcome:
 
 
 def by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
-    """Variants of the same task together, in order of declaration."""
+    """Group variants by task, in order of declaration."""
     return list(grouped(variants, lambda variant: variant.first.asked).values())
 
 
@@ -67,7 +67,7 @@ def method_of(variant: Variant) -> str:
 
 
 def _short_names(variant: Variant, other: Variant) -> tuple[str, str]:
-    """Titles, methods, names or parameters: the first that differ, without what two variants share."""
+    """Return short names for two variants: the first of their titles, methods, names or parameters that differ."""
     a, b = variant.first, other.first
     own = [
         inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
@@ -91,7 +91,7 @@ def best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
         if metric not in log.metrics(variant.first):
             return math.inf
         mean = float(log.variant_values(variant, metric).values.mean())
-        if math.isnan(mean):
+        if not math.isfinite(mean):  # a variant that diverged ranks last
             return math.inf
         return -mean if way == "larger" else mean
 
@@ -108,10 +108,10 @@ def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Ou
         log: What was logged.
         comparisons: Its comparisons: `bandits.analysis.results.trials.summaries.comparisons`.
     """
-    return [outcome for variants in by_task(log.variants()) if (outcome := _of_task(log, variants, comparisons))]
+    return [outcome for variants in by_task(log.variants()) if (outcome := _task_outcome(log, variants, comparisons))]
 
 
-def _of_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
+def _task_outcome(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
     ordered = best_first(log, variants)
     contenders = [variant for variant in ordered if not variant.first.control]
     tuned = [variant for variant in ordered if any(facts.cell == log.search.get("best") for facts in variant.trials)]

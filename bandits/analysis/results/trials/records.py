@@ -43,7 +43,9 @@ class TrialRecords:
     @cached_property
     def search(self) -> dict[str, Any]:
         """The arguments of `bandits tune` for this run, and the key of the ``best`` trial; empty if it is no search."""
-        return {} if self.folder is None else dict(self.folder.facts().get("tuned", {}))
+        if self.folder is None:
+            return {}
+        return dict(self.folder.facts().get("tuned", {}))
 
     @property
     def trials(self) -> list[TrialFacts]:
@@ -79,7 +81,9 @@ class TrialRecords:
             if "stopped" in facts_of(table):
                 self._stopped.add((facts.run, facts.cell))
             tables.append(table.replace_schema_metadata(None))
-        return pa.concat_tables(tables) if tables else SCHEMA.empty_table()
+        if not tables:
+            return SCHEMA.empty_table()
+        return pa.concat_tables(tables)
 
     def metrics(self, facts: TrialFacts) -> list[str]:
         """Metrics that a trial logged, in alphabetical order."""

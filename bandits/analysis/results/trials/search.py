@@ -63,7 +63,7 @@ def larger_is_better(log: TrialRecords) -> bool:
 
 
 def ranking(log: TrialRecords) -> list[Ranked]:
-    """The trials of a search: the winner, those that finished by their means, then the others by how far they came."""
+    """Rank the trials of a search: the winner, finished trials by their means, then the others by their last step."""
     failed = {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
     names = _varied(log)
     sign = -1.0 if larger_is_better(log) else 1.0
@@ -110,7 +110,7 @@ def _ranked(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: 
 
 
 def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
-    """The winner's settings, its value, and what the search has spent."""
+    """Return lines with the winner's hyperparameters, its value, and the cost of the search."""
     metric = log.search["metric"]
     states = Counter(trial.state for trial in trials)
     if "space" in log.search:

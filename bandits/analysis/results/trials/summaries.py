@@ -56,7 +56,7 @@ def summary(
     lacking = None
     variants = log.variants(at)
     counts = _counts(log, variants)
-    _known(metric, _metrics(log, *variants))
+    _check_metric(metric, _metrics(log, *variants))
     for variant in variants:
         for name in _metrics(log, variant):
             if metric not in (None, name):
@@ -134,7 +134,7 @@ def comparisons(
     logged = [_metrics_at(log, variant, at) or _metrics(log, variant) for variant in variants]
     counts = _counts(log, variants)
     every = [*ranked(log, variants), *sorted(counts)]
-    _known(metric, every)
+    _check_metric(metric, every)
     if metric in counts:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
     chosen = references(variants, against)
@@ -203,7 +203,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
         BadParameter: No trial has such a parameter, or nobody says which way is better.
     """
     variants = log.variants(at)
-    _known(metric, _metrics(log, *variants))
+    _check_metric(metric, _metrics(log, *variants))
     better = direction(metric, variants)
     if better is None:
         raise BadParameter(
@@ -227,7 +227,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
 
 
 def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
-    """Metrics that variants logged, the most telling first: what was searched for, the headline, what is judged."""
+    """Return the logged metrics by importance: the search's objective, the headline, then those with a direction."""
     sought = [log.search["metric"]] if log.search else []
     headline = [name for variant in variants for name in variant.first.headline]
     judged = [
@@ -239,13 +239,15 @@ def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
 
 
 def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
-    """The most telling metric of a task and its `direction`; None where nobody says which way is better."""
+    """Return the most important metric of a task and its `direction`; None if it has no direction."""
     metric = next(iter(ranked(log, variants)), "")
-    return (metric, way) if (way := direction(metric, variants)) else None
+    if way := direction(metric, variants):
+        return metric, way
+    return None
 
 
 def direction(metric: str, variants: Sequence[Variant]) -> str | None:
-    """Whether "larger" or "smaller" is better; None where nobody says."""
+    """Return whether "larger" or "smaller" is better; None if the metric's direction is not declared."""
     if metric in LARGER_IS_BETTER or any(metric in variant.first.larger_is_better for variant in variants):
         return "larger"
     if any(metric in variant.first.smaller_is_better for variant in variants):
@@ -268,6 +270,6 @@ def _metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]
     return {metric for rows in tables for metric in rows.filter(pc.equal(rows["step"], at))["metric"].to_pylist()}
 
 
-def _known(metric: str | None, every: Sequence[str]) -> None:
+def _check_metric(metric: str | None, every: Sequence[str]) -> None:
     if metric is not None and metric not in every:
         raise NotLogged(f"no trial has the metric '{metric}'.{did_you_mean(metric, every)} There are: {list(every)}")

@@ -83,7 +83,7 @@ class TrialFacts:
 
     @property
     def plain(self) -> bool:
-        """Whether its class says nothing of what its parameters are for: it is a variant by itself."""
+        """Whether the trial's class declares no roles for its parameters, so that the trial is a variant by itself."""
         return not (self.crossed or self.task)
 
     @property
@@ -129,7 +129,7 @@ class Values:
         return Sample(agent, noise, self.replications, self.values, (self.items, self.networks))
 
     def summary(self, level: float, method: Method) -> dict[str, Any]:
-        """Mean with its interval, and what it is over; ``method`` is for values that share nothing."""
+        """Return the mean, its interval and the sample sizes; ``method`` applies only to independent values."""
         n = len(np.unique(self.replications))
         if self.items is None:
             interval = mean_interval(self.values, level, method)
@@ -260,7 +260,7 @@ def parameter(variant: Variant) -> dict[str, Any]:
 
 
 def inside(parameters: Mapping[str, Any]) -> str:
-    """Parameters as words, without what is None or empty; those of a mapping and a method's name stand alone."""
+    """Format parameters for a label, without None and empty ones; a method's name and a mapping's items stand alone."""
     words = []
     for name, value in parameters.items():
         if isinstance(value, Mapping):
