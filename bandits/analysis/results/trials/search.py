@@ -13,9 +13,9 @@ import numpy as np
 
 from ....text.numbers import interval, number
 from ....text.wording import count
+from ...statistics.direction import metric_goal
 from ...statistics.intervals import mean_interval
 from .records import TrialRecords
-from .summaries import direction
 from .variants import TrialFacts
 
 State = Literal["finished", "stopped", "diverged", "failed", "not run"]
@@ -59,7 +59,9 @@ class Ranked:
 
 def larger_is_better(log: TrialRecords) -> bool:
     """Whether the search has maximised its metric."""
-    return direction(log.search["metric"], log.variants(at=0)) == "larger"
+    larger = {name for facts in log.trials for name in facts.larger_is_better}
+    smaller = {name for facts in log.trials for name in facts.smaller_is_better}
+    return metric_goal(log.search["metric"], larger, smaller) == "max"
 
 
 def ranking(log: TrialRecords) -> list[Ranked]:

@@ -247,11 +247,13 @@ def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] 
 
 
 def direction(metric: str, variants: Sequence[Variant]) -> str | None:
-    """Return whether "larger" or "smaller" is better; None if the metric's direction is not declared."""
-    if metric in LARGER_IS_BETTER or any(metric in variant.first.larger_is_better for variant in variants):
+    """Return whether "larger" or "smaller" is better; None if the metric's direction is unknown."""
+    if any(metric in variant.first.larger_is_better for variant in variants):
         return "larger"
     if any(metric in variant.first.smaller_is_better for variant in variants):
         return "smaller"
+    if metric in LARGER_IS_BETTER:  # a declaration counts for more than a well-known name
+        return "larger"
     return None
 
 

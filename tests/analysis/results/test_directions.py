@@ -1,0 +1,33 @@
+"""The direction of a neural metric: a declaration counts for more than a well-known name."""
+
+from __future__ import annotations
+
+import math
+from types import SimpleNamespace
+
+import numpy as np
+
+from bandits.analysis.results.trials import claims
+from bandits.analysis.results.trials.search import larger_is_better
+from bandits.analysis.results.trials.summaries import direction
+
+
+def declaring(larger=(), smaller=()):
+    return SimpleNamespace(larger_is_better=larger, smaller_is_better=smaller)
+
+
+def test_a_declaration_overrides_a_well_known_name():
+    assert direction("reward", [SimpleNamespace(first=declaring())]) == "larger"
+    assert direction("reward", [SimpleNamespace(first=declaring(smaller=["reward"]))]) == "smaller"
+
+
+def test_a_search_is_ranked_in_the_direction_in_which_it_ran():
+    assert larger_is_better(SimpleNamespace(search={"metric": "auc"}, trials=[declaring()]))
+    assert not larger_is_better(SimpleNamespace(search={"metric": "auc"}, trials=[declaring(smaller=["auc"])]))
+
+
+def test_a_variant_that_diverged_to_infinity_ranks_last(monkeypatch):
+    monkeypatch.setattr(claims, "deciding", lambda log, variants: ("psnr", "larger"))
+    log = SimpleNamespace(metrics=lambda facts: ["psnr"], variant_values=lambda variant, metric: variant)
+    variants = [SimpleNamespace(first=None, values=np.array([mean])) for mean in (math.inf, 1.0, 2.0)]
+    assert [variant.values[0] for variant in claims.best_first(log, variants)] == [2.0, 1.0, math.inf]
