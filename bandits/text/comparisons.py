@@ -17,13 +17,17 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         pair: The fields of `bandits.analysis.statistics.comparison.Comparison`.
     """
     agent, other = pair["agent"], pair["other"]
-    noun = "replication" if pair["replications"] == 1 else "replications"
-    design = "paired" if pair["paired"] else "unpaired"
-    pairs = pair["pairs"] or f"{whole(pair['replications'])} {design} {noun}"
+    pairs = pair["pairs"]
+    if not pairs:
+        noun = "replication" if pair["replications"] == 1 else "replications"
+        design = "paired" if pair["paired"] else "unpaired"
+        pairs = f"{whole(pair['replications'])} {design} {noun}"
     if pair["replications"] < 2:
         return f"{agent} and {other} cannot be compared: {pairs}"
-    letter = "T" if pair["at_horizon"] else "t"
-    when = pair["when"] or f"{letter} = {whole(pair['t'])}"
+    when = pair["when"]
+    if not when:
+        letter = "T" if pair["at_horizon"] else "t"
+        when = f"{letter} = {whole(pair['t'])}"
     what = f"{pair['column']} at {when}"
     if math.isnan(pair["gain"]):
         return f"{agent} and {other} cannot be compared: {what} is NaN or infinite in some replications; {pairs}"
