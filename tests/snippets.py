@@ -35,8 +35,9 @@ from bandits.cli import main
 from bandits.io.plugins import files as plugins
 
 ROOT = Path(__file__).parents[1]
+GENERATED = {"README", "agents", "command-line", "environments", "experiments", "python", "trials"}
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
-DOCUMENTS += [ROOT / "docs/reference/input-formats.md", ROOT / "docs/reference/log-schema.md"]
+DOCUMENTS += [page for page in sorted((ROOT / "docs/reference").glob("*.md")) if page.stem not in GENERATED]
 LANGUAGES = {"python", "sh", "text", "csv", "toml", "yaml"}
 
 

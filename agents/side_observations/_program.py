@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import count_pulls
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.information_lp import Kind, WarmSimplex
 
-from .._checks import check_within
 from ._pooled import PooledPolicy
 
 __all__ = ["BoolArray", "ProgramPolicy"]
@@ -32,7 +32,7 @@ class ProgramPolicy(PooledPolicy):
     program: Kind = "graves_lai"
 
     def __init__(self, problem: Problem, streams: Streams, *, gap_floor: float = 1e-6) -> None:
-        check_within("gap_floor", gap_floor, "(0, 1)")
+        checks.within("gap_floor", gap_floor, "(0, 1)")
         super().__init__(problem, streams)
         shape = self.mean.shape
         self.pulls = np.zeros(shape, dtype=np.int64)

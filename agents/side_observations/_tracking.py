@@ -24,11 +24,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import argmax, kernel, power, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_within
 from ._program import ProgramPolicy
 
 __all__ = ["TrackingPolicy"]
@@ -132,8 +132,8 @@ class TrackingPolicy(ProgramPolicy):
     always_solve = False
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 0.5, b: float = 0.5, **shared: Any) -> None:
-        check_within("a", a, "(0, 0.5]", "it scales forced exploration")
-        check_within("b", b, "(0, 1)", "forced exploration grows like n^b")
+        checks.within("a", a, "(0, 0.5]", "it scales forced exploration")
+        checks.within("b", b, "(0, 1)", "forced exploration grows like n^b")
         super().__init__(problem, streams, **shared)
         self.a = a
         self.b = b

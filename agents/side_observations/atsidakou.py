@@ -26,12 +26,12 @@ References:
 
 from __future__ import annotations
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, check_within
 from ._tracking import TrackingPolicy
 from .wgs import seen_enough
 
@@ -50,8 +50,8 @@ class Atsidakou(TrackingPolicy):
     program = "lp"
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.01, gamma: float = 0.5) -> None:
-        check_positive("alpha", alpha, "the proof needs more than 4")
-        check_within("gamma", gamma, "(0, 1)", "forced exploration grows like n^gamma")
+        checks.positive("alpha", alpha, "the proof needs more than 4")
+        checks.within("gamma", gamma, "(0, 1)", "forced exploration grows like n^gamma")
         super().__init__(problem, streams, a=0.5, b=gamma)
         self.alpha = alpha
         visible = self.side.visible

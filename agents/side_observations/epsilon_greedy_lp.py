@@ -21,12 +21,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from .._policy import Tie
 from ._pooled import PooledPolicy
 
@@ -60,8 +60,8 @@ class EpsilonGreedyLP(PooledPolicy):
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
 
     def __init__(self, problem: Problem, streams: Streams, *, d: float, c: float = 5.0, tie: Tie = "first") -> None:
-        check_positive("d", d, "it is a lower bound on the smallest gap")
-        check_positive("c", c, "with c <= 0 it never explores")
+        checks.positive("d", d, "it is a lower bound on the smallest gap")
+        checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams, tie=tie)
         plays = self.side.covering_plays()
         total = float(plays.sum())

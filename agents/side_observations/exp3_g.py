@@ -25,13 +25,14 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, check_within, known_horizon
+from .._requirements import known_horizon
 from ..adversarial._adversarial import exponential_weights
 from ._graph_losses import GraphLossEstimator, dominating_set, independence_number
 
@@ -50,8 +51,8 @@ class Exp3G(GraphLossEstimator):
     def __init__(
         self, problem: Problem, streams: Streams, *, gamma: float | None = None, eta: float | None = None
     ) -> None:
-        check_within("gamma", gamma, "(0, 1]", "it is the share of exploration")
-        check_positive("eta", eta, "leave it out for the rate of the proof")
+        checks.within("gamma", gamma, "(0, 1]", "it is the share of exploration", optional=True)
+        checks.positive("eta", eta, "leave it out for the rate of the proof", optional=True)
         super().__init__(problem, streams)
         sees, n_arms = self._sees, problem.n_arms
         for arm in np.flatnonzero(~sees.any(axis=0)):

@@ -21,12 +21,13 @@ from __future__ import annotations
 
 import math
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, known_horizon
+from .._requirements import known_horizon
 from ..adversarial._adversarial import exponential_weights
 from ._graph_losses import GraphLossEstimator, independence_number
 
@@ -43,7 +44,7 @@ class Exp3SET(GraphLossEstimator):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None) -> None:
-        check_positive("eta", eta, "leave it out for sqrt(2 ln(K) / (alpha T))")
+        checks.positive("eta", eta, "leave it out for sqrt(2 ln(K) / (alpha T))", optional=True)
         super().__init__(problem, streams)
         if eta is None:
             horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")

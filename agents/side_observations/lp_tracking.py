@@ -33,12 +33,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ..stochastic.kl_ucb import common_budget
 from ._tracking import TrackingPolicy
 
@@ -74,7 +74,7 @@ class LPTracking(TrackingPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, c: float = 0.0, always_solve: bool = False, **shared: Any
     ) -> None:
-        check_at_least("c", c, 0, "it adds exploration")
+        checks.at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
         self.c = c
         self.always_solve = always_solve

@@ -22,12 +22,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._program import ProgramPolicy
 
 __all__ = ["OSSB"]
@@ -89,7 +89,7 @@ class OSSB(ProgramPolicy):
             epsilon = min(0.01, 0.5 / problem.n_arms)
         if not 0 <= epsilon < 1 / problem.n_arms:
             raise ValueError(f"epsilon must lie in [0, 1/K) = [0, {1 / problem.n_arms:g}), got {epsilon}")
-        check_at_least("gamma", gamma, 0, "it adds exploration")
+        checks.at_least("gamma", gamma, 0, "it adds exploration")
         super().__init__(problem, streams, **shared)
         self.epsilon = epsilon
         self.gamma = gamma

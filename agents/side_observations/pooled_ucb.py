@@ -30,13 +30,13 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from .._policy import Tie
 from ..stochastic import ucb1
 from ..stochastic.kl_ucb import common_budget
@@ -77,7 +77,7 @@ class PooledUCB(PooledPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        check_at_least("c", c, 0, "it adds exploration")
+        checks.at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, tie=tie)
         self.c = c
         self._index = empty(self.mean.shape)

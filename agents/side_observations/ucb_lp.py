@@ -30,12 +30,13 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import count_pulls, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive, known_horizon
+from .._requirements import known_horizon
 from ._pooled import PooledPolicy
 
 __all__ = ["UCBLP"]
@@ -112,7 +113,7 @@ class UCBLP(PooledPolicy):
         cover_while: Literal["arms", "gaps"] = "arms",
     ) -> None:
         horizon = known_horizon(problem, "to choose its phases", "use ucb_n")
-        check_positive("scale", scale, "it is the standard deviation of one observation")
+        checks.positive("scale", scale, "it is the standard deviation of one observation", optional=True)
         super().__init__(problem, streams)
         side = self.side
         self.cover_plays = side.covering_plays()

@@ -20,11 +20,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_within
 from .._policy import Tie
 from .pooled_ucb import PooledUCB
 
@@ -41,7 +41,7 @@ class UCBN(PooledUCB):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
-        check_within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation")
+        checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)
         self.scale = 1.0 if scale is None and _in_unit_interval(problem) else scale
         super().__init__(problem, streams, tie=tie)
 

@@ -24,12 +24,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._tracking import TrackingPolicy
 
 __all__ = ["WGS"]
@@ -62,7 +62,7 @@ class WGS(TrackingPolicy):
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 2.01, **shared: Any) -> None:
-        check_positive("alpha", alpha, "the proof needs more than 2")
+        checks.positive("alpha", alpha, "the proof needs more than 2")
         super().__init__(problem, streams, **shared)
         self.alpha = alpha
 

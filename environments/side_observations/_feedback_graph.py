@@ -9,12 +9,12 @@ from typing import Any, Literal, cast, get_args
 
 import numpy as np
 
+from bandits import checks
 from bandits.io.graphs.graph import describe
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import BoolArray, FloatArray
 from bandits.theory.information_lp import warn_of_zeros
 
-from .._checks import implied, vector, within
 from ._given_graph import MAX_ARMS, BuiltIn, resolve
 
 __all__ = ["Entry", "Graph", "Sigma", "Weights", "graph_note", "instance", "named_arms", "resolve"]
@@ -46,7 +46,7 @@ def instance(
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
-    within("draw", draw, 0, 2**32 - 2)
+    checks.whole("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
     read = resolve(given | {"weights": weights, "directed": directed or None})
@@ -74,7 +74,7 @@ def instance(
         k = _n_arms(rows, n_arms)
         mean = drawn.uniforms(_MEANS, k).ravel()
     else:
-        mean = vector("means", means)
+        mean = checks.vector("means", means)
         k = _n_arms(mean, n_arms)
     if (density is not None) != (graph == "random"):
         raise ValueError(
@@ -144,10 +144,10 @@ def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int)
 def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
     """Number of arms: the length of the means or of the noise matrix, if either is given."""
     if of_each is not None:
-        return implied("n_arms", n_arms, len(of_each), "means or sigma")
+        return checks.implied("n_arms", n_arms, len(of_each), "means or sigma")
     if n_arms is None:
         raise ValueError("The number of arms is unknown. Pass means, or n_arms to draw them at random.")
-    return within("n_arms", n_arms, 1, MAX_ARMS)
+    return checks.whole("n_arms", n_arms, 1, MAX_ARMS)
 
 
 def _interval(sigma: Any, graph: Graph | None) -> tuple[float, float]:

@@ -163,7 +163,10 @@ REFUSED = {
     "density of a fixed graph": ({"graph": "full", "density": 0.5}, "graph='random' and density"),
     "no density": ({"graph": "random"}, "graph='random' and density"),
     "density": ({"graph": "random", "density": 1.5}, r"density must lie in \[0, 1\], got 1.5"),
-    "draw": ({"graph": "random", "density": 0.5, "draw": -1}, "draw must lie in 0..4294967294, got -1"),
+    "draw": (
+        {"graph": "random", "density": 0.5, "draw": -1},
+        "draw must be a whole number from 0 to 4,294,967,294, got -1",
+    ),
     "interval upside down": ({"graph": "random", "density": 0.5, "sigma": [2, 1]}, r"0 < low <= high.*\[2, 1\]"),
     "interval from 0": ({"graph": "random", "density": 0.5, "sigma": [0, 1]}, "0 < low <= high"),
     "interval without end": ({"graph": "random", "density": 0.5, "sigma": [1, INF]}, "0 < low <= high"),
