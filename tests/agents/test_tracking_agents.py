@@ -365,7 +365,7 @@ def test_tracking_the_program_wins_where_one_arm_shows_all():
         ("wgs", {"alpha": 0.0}, "alpha must be positive"),
         ("wgs", {"a": 0.0}, "a must lie in"),
         ("ossb", {"epsilon": 0.5}, "epsilon must lie in"),
-        ("ossb", {"gamma": INF}, "gamma must be at least 0"),
+        ("ossb", {"gamma": INF}, "gamma must be .*at least 0"),
         ("lp_thompson", {"gap_floor": 1.0}, "gap_floor must lie in"),
     ],
 )
