@@ -7,7 +7,6 @@ never passes. ``why`` ends the message: what the parameter means, or what to do.
 from __future__ import annotations
 
 import math
-import sys
 from collections.abc import Sequence
 from numbers import Integral, Real
 from typing import Any, TypeVar, cast
@@ -158,8 +157,13 @@ def matrix(name: str, rows: Sequence[Sequence[float]], row_for: str = "arm", ent
 
 def _as_float(value: Any) -> float:
     """Return a finite number as a float, and NaN for anything else, which then fails every comparison."""
-    is_number = isinstance(value, Real) and not isinstance(value, bool)
-    return float(value) if is_number and abs(value) <= sys.float_info.max else math.nan
+    if not isinstance(value, Real) or isinstance(value, bool):
+        return math.nan
+    try:
+        number = float(value)
+    except OverflowError:  # a whole number beyond every float
+        return math.nan
+    return number if math.isfinite(number) else math.nan
 
 
 def _at_most(name: str, value: T, most: float) -> T:

@@ -14,12 +14,12 @@ from typing import ClassVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-from .._checks import check_positive
 from ._packages import needed
 
 __all__ = ["CMA"]
@@ -83,7 +83,7 @@ class CMA(OptimiserAgent):
     former_defaults: ClassVar = {"exact": False}
 
     def __init__(self, problem: Problem, streams: Streams, *, width: float = 0.3, exact: bool = True) -> None:
-        check_positive("width", width)
+        checks.positive("width", width)
         super().__init__(problem, streams, width=width, exact=exact)
 
     make = _Generations

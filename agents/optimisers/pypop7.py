@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-from .._checks import check_positive
 from ._packages import needed
 
 __all__ = ["PyPop7"]
@@ -46,8 +46,8 @@ class PyPop7(OptimiserAgent):
         width: float = 0.3,
         evaluations: int = ENDLESS,
     ) -> None:
-        check_positive("width", width)
-        check_positive("evaluations", evaluations)
+        checks.positive("width", width)
+        checks.positive("evaluations", evaluations)
         super().__init__(problem, streams, method=method, width=width, evaluations=evaluations)
 
     @staticmethod

@@ -43,6 +43,7 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     },
     "neural.methods.diffusion.models.recipe_table": "experiments.diffusion.recipe_table",
     "neural.training.weights": "io.store.cache",
+    "neural.checks": "_compat.checks",
     **_from("io.tables", "io.tables", _json="json_files", _encodings="text_encodings"),
     "applications.ab_testing._warnings": "applications.ab_testing.caveats",
     "cli.neural_bench": "cli.benchmark.neural",

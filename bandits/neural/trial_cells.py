@@ -7,12 +7,13 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, ClassVar
 
+from .. import checks
 from ..analysis.results.trials.variants import LISTS
 from ..errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ..interfaces import supports
 from ..registry import lookup
 from ..simulation.specs import Spec, key_of, written
-from . import NOISE_VERSION, checks
+from . import NOISE_VERSION
 from .training.declared import changed
 from .trial_interfaces import SupportsNeeds
 
@@ -189,7 +190,7 @@ def properties_of(trial: Spec) -> dict[str, Any]:
             raise BadParameter(f"{where} '{min(both)}' is in both {first} and {second}: remove it from one of them")
     for name in ("items", "networks"):
         if own.get(name) is not None:
-            checks.at_least(f"{where} {name}", own[name], 1)
+            checks.count(f"{where} {name}", own[name], 1)
     checks.yes_or_no(f"{where} control", own.setdefault("control", False))
     return lists | own
 

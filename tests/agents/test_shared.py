@@ -8,9 +8,8 @@ import math
 import numpy as np
 import pytest
 
-from bandits import Context, Policy, Problem, agent, register_agent
+from bandits import Context, Policy, Problem, agent, checks, register_agent
 from bandits.agents import LinUCB
-from bandits.agents._checks import check_at_least, check_positive, check_within
 from bandits.errors import BadParameter
 
 
@@ -20,18 +19,18 @@ from bandits.errors import BadParameter
 def test_an_interval_has_the_ends_that_its_brackets_say(interval, inside):
     for value in (-0.5, 0, 0.5, 1, 1.5, math.nan):
         if value in inside:
-            check_within("delta", value, interval)
+            checks.within("delta", value, interval)
         else:
             with pytest.raises(ValueError, match=f"delta .*got {value}: why"):
-                check_within("delta", value, interval, "why")
+                checks.within("delta", value, interval, "why")
 
 
 @pytest.mark.parametrize("value", [-1.0, math.inf, math.nan])
 def test_what_is_negative_or_not_finite_is_refused(value):
     with pytest.raises(ValueError, match=f"c .*got {value}"):
-        check_positive("c", value)
+        checks.positive("c", value)
     with pytest.raises(ValueError, match=f"c .*got {value}"):
-        check_at_least("c", value, 0)
+        checks.at_least("c", value, 0)
 
 
 def test_a_subclass_explains_the_parameters_that_it_takes_and_its_own_words_come_first():

@@ -20,8 +20,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, NamedTuple, Protocol
 
+from ... import checks
 from ...errors import BadParameter, did_you_mean
-from ...neural.checks import at_least
 
 SHORTEST = 16  # by default, the first rung is at 1 / 16 of a trial's steps
 
@@ -57,7 +57,7 @@ class AshaOptions:
                 raise BadParameter(f"asha has no parameter '{name}'.{did_you_mean(name, known)} It has: {known}")
         for name, least in {"eta": 2, "grace": 1, "steps": 2, "replications": 1}.items():
             if name in parameters:
-                at_least(f"{name} of asha", parameters[name], least)
+                checks.count(f"{name} of asha", parameters[name], least)
         options = cls(**parameters)
         if options.grace and options.steps and 2 * options.grace > options.steps:
             raise BadParameter(f"grace of asha must be at most half of steps={options.steps}, got {options.grace}")

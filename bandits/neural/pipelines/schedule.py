@@ -16,7 +16,7 @@ from functools import lru_cache
 import torch
 from torch import Tensor
 
-from ..checks import is_whole
+from ... import checks
 from ..errors import ScheduleError
 
 PREDICTIONS = ("epsilon", "v_prediction", "sample")
@@ -63,13 +63,13 @@ class Schedule:
         Raises:
             ScheduleError: No steps, more steps than indices, or an offset that leaves the schedule.
         """
-        if not is_whole(count) or not 1 <= count <= len(self):
+        if not checks.is_whole(count) or not 1 <= count <= len(self):
             raise ScheduleError(
                 f"steps must be a whole number from 1 to the {len(self)} indices of the schedule, got {count!r:.60}"
             )
         stride = len(self) // count
         most = len(self) - 1 - stride * (count - 1)
-        if not is_whole(offset) or not 0 <= offset <= most:
+        if not checks.is_whole(offset) or not 0 <= offset <= most:
             raise ScheduleError(
                 f"offset must be a whole number from 0 to {most}, got {offset!r:.60}: "
                 f"{count} steps would lead beyond the last index {len(self) - 1}"

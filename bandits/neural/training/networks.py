@@ -24,7 +24,7 @@ from torch import Tensor, nn
 from torch.func import functional_call, stack_module_state, vmap
 from torch.nn.attention import SDPBackend, sdpa_kernel
 
-from .. import checks
+from ... import checks
 from ..errors import NumericalError
 from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
@@ -121,7 +121,7 @@ def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps:
     Raises:
         NumericalError: The loss of a sample became NaN or infinite.
     """
-    checks.at_least("steps", steps, 1)
+    checks.count("steps", steps, 1)
     for _ in range(steps):
         optimiser.zero_grad(set_to_none=True)
         for _ in range(parts):
@@ -138,7 +138,7 @@ def stages(
     loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps: int, record: Sequence[int]
 ) -> Iterator[int]:
     """Descend, and stop after each number of steps in ``record`` so that the caller can measure; 0 is the start."""
-    checks.at_least("steps", steps, 1)
+    checks.count("steps", steps, 1)
     done = 0
     for stop in sorted({*(step for step in record if step <= steps), steps}):
         if stop > done:
