@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from abc import abstractmethod
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import Any, ClassVar
+from typing import Any, ClassVar, Protocol
 
 from .. import checks
 from ..analysis.results.trials.variants import LISTS
@@ -15,7 +16,6 @@ from ..registry import lookup
 from ..simulation.specs import Spec, key_of, written
 from . import NOISE_VERSION
 from .training.declared import changed
-from .trial_interfaces import SupportsNeeds
 
 
 @dataclass(frozen=True)
@@ -42,6 +42,14 @@ class Training:
     def parameters(self) -> dict[str, Any]:
         """Seed and settings as plain data."""
         return {"seed": self.seed, **written(self.settings)}
+
+
+class SupportsNeeds(Protocol):
+    """A trial that uses trained models."""
+
+    @abstractmethod
+    def needs(self) -> Sequence[Training]:
+        """Return the models that are trained before the trial."""
 
 
 @dataclass(frozen=True)
