@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 
 import numpy as np
 from numpy.typing import NDArray
 
 from .errors import UnsupportedProblem
+from .feedback_graph import FeedbackGraph, Revealed
 from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.kernels import best_arms, best_of
 
@@ -187,6 +189,24 @@ class Arms:
         return best_arms(values, self.n_places or 1) if self.lists is None else best_of(values, self.lists)
 
 
+class _NoiseMatrix:
+    """The field ``observation_sd``. It takes a matrix or a sparse graph, which becomes a matrix only if it is read."""
+
+    def __set__(self, rewards: Rewards, given: FloatArray | FeedbackGraph | None) -> None:
+        vars(rewards)["observation_sd"] = None if isinstance(given, _NoiseMatrix) else given  # the field's default
+
+    def __get__(self, rewards: Rewards | None, owner: type) -> FloatArray | None:
+        if rewards is None:
+            return None
+        if reason := rewards.why_graph_is_uncertain:
+            raise UnsupportedProblem(
+                f"needs a fixed noise matrix, but {reason}: use an agent that reads problem.feedback_graph and "
+                "feedback.revealed, or one that learns from rewards alone"
+            )
+        given: FloatArray | FeedbackGraph | None = vars(rewards)["observation_sd"]
+        return rewards._matrix if isinstance(given, FeedbackGraph) else given
+
+
 @dataclass(frozen=True, kw_only=True)
 class Rewards:
     """The feedback model of a problem: rewards, side observations and resource costs.
@@ -203,7 +223,15 @@ class Rewards:
         observation_sd: Noise matrix of side observations (the weighted feedback graph), shape (K, K). Playing the arm
             of the row reveals the arm of the column with Gaussian noise of this standard deviation; infinity means that
             it is not observed. Bernoulli observations have 1/2, with which they are sub-Gaussian. None if only rewards
-            are observed.
+            are observed. It may be given as a sparse `FeedbackGraph`; the matrix is then made when it is first read.
+            `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where it would
+            mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
+            always do. An agent finds out which ones fired after it has played, from `Feedback.revealed`.
+        graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t in all replications, which the
+            agent may know before it plays. `feedback_graph` is then the union of all rounds' graphs, which have the
+            same self-loops. None if the graph is fixed.
+        noise_is_nominal: Whether the true noise may be another multiple of ``noise_sd`` and ``observation_sd`` than 1.
         budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
             most 1 of each, as `Feedback.costs` reports, and the last arm skips the round. None if playing costs
             nothing.
@@ -216,16 +244,50 @@ class Rewards:
     reward_range: tuple[float, float] | None = None
     family: str | None = None
     family_parameter: float | None = None
-    observation_sd: FloatArray | None = None
+    observation_sd: _NoiseMatrix = field(default=_NoiseMatrix(), repr=False, compare=False)
+    edge_probability: float = 1.0
+    graph_at: Callable[[int], FeedbackGraph] | None = None
+    noise_is_nominal: bool = False
     budgets: FloatArray | None = None
     n_items: int | None = None
 
     @property
+    def has_side_observations(self) -> bool:
+        """Whether there is a feedback graph. To ask this makes no matrix."""
+        return vars(self)["observation_sd"] is not None
+
+    @cached_property
+    def feedback_graph(self) -> FeedbackGraph | None:
+        """The feedback graph with its noise levels, as sparse rows; None if only rewards are observed."""
+        given = vars(self)["observation_sd"]
+        if given is None or isinstance(given, FeedbackGraph):
+            return given
+        return FeedbackGraph.of_matrix(given)
+
+    @cached_property
+    def _matrix(self) -> FloatArray | None:
+        return None if self.feedback_graph is None else self.feedback_graph.matrix()
+
+    @property
+    def why_graph_is_uncertain(self) -> str | None:
+        """The reason why a play may not reveal all its neighbours in `feedback_graph`; None if it always does."""
+        if self.graph_at is not None:
+            return "the feedback graph changes from round to round"
+        if self.edge_probability < 1.0:
+            return f"the edges of the feedback graph fire with probability {self.edge_probability:g}"
+        return None
+
+    def replace(self, **changes: Any) -> Self:
+        """Return a copy with other values in some fields. Unlike ``dataclasses.replace``, it makes no noise matrix."""
+        changes.setdefault("observation_sd", vars(self)["observation_sd"])
+        return replace(self, **changes)
+
+    @property
     def unseen_rewards(self) -> IntArray:
         """Arms whose own reward is not shown when they are played; their reward in the feedback is 0."""
-        if self.observation_sd is None:
+        if self.feedback_graph is None:
             return np.empty(0, dtype=np.int64)
-        return np.flatnonzero(np.isinf(np.diag(self.observation_sd)))
+        return np.flatnonzero(np.isinf(self.feedback_graph.own_sd))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -273,7 +335,8 @@ class Problem(Truth, Population, Rewards, Arms):
 
     - `Arms`: ``arm_names``, ``arm_values``, ``arm_groups``, ``box``, ``absent``, ``n_options``, ``n_places``,
       ``lists``, ``looks``, ``prices``.
-    - `Rewards`: ``feedback``, ``family``, ``family_parameter``, ``observation_sd``, ``budgets``, ``n_items``.
+    - `Rewards`: ``feedback``, ``family``, ``family_parameter``, ``observation_sd``, ``edge_probability``,
+      ``graph_at``, ``noise_is_nominal``, ``budgets``, ``n_items``.
     - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.
 
@@ -358,8 +421,70 @@ class Feedback:
     observations: FloatArray | None = None
     costs: FloatArray | None = None
 
+    def revealed(self, problem: Problem, action: IntArray) -> Revealed:
+        """Return the side observations as lists: which arms each replication has observed, and their values.
+
+        Where the environment returns a `SparseFeedback`, this takes no time and makes no array (K, B).
+
+        Args:
+            problem: The agent's problem, which must have side observations.
+            action: The arms that were played, (B,).
+        """
+        if problem.feedback_graph is None or self.observations is None:
+            raise ValueError("the feedback has no side observations: learn from feedback.reward")
+        if reason := problem.why_graph_is_uncertain:
+            raise ValueError(f"{reason}, so the environment must say which arms were seen: return a SparseFeedback")
+        return Revealed.of_table(problem.feedback_graph, action, self.observations)
+
     def seen(self, action: IntArray) -> tuple[IntArray, FloatArray, IntArray]:
         """Return the observed positions of a slate (M, B): their arms, outcomes and replications, each (n,)."""
         assert self.observations is not None  # lists have them
         place, lane = np.nonzero(~np.isnan(self.observations))
         return action[place, lane], self.observations[place, lane], lane.copy()  # contiguous, as kernels expect
+
+
+class SparseFeedback(Feedback):
+    """`Feedback` whose side observations are lists of the arms seen. ``observations`` is made from them on demand.
+
+    Args:
+        reward, regret, observations, costs: As for `Feedback`.
+        lists: The side observations.
+        n_arms: Number of arms K.
+
+    Attributes:
+        lists: The side observations. None in a copy by ``dataclasses.replace``, which has ``observations`` instead.
+    """
+
+    __slots__ = ("_n_arms", "_table", "lists")
+
+    def __init__(
+        self,
+        reward: FloatArray,
+        regret: FloatArray,
+        observations: FloatArray | None = None,
+        costs: FloatArray | None = None,
+        *,
+        lists: Revealed | None = None,
+        n_arms: int = 0,
+    ) -> None:
+        self.reward = reward
+        self.regret = regret
+        self.costs = costs
+        self.lists = lists
+        self._table = observations
+        self._n_arms = n_arms
+
+    @property
+    def observations(self) -> FloatArray | None:
+        """Side observations of each arm, (K, B), with 0 where unobserved."""
+        if self._table is None and self.lists is not None:
+            self._table = self.lists.table(self._n_arms)
+        return self._table
+
+    @observations.setter
+    def observations(self, table: FloatArray | None) -> None:
+        self._table = table
+
+    def revealed(self, problem: Problem, action: IntArray) -> Revealed:
+        """Return the side observations as lists: see `Feedback.revealed`."""
+        return super().revealed(problem, action) if self.lists is None else self.lists

@@ -20,6 +20,8 @@ _READ_FROM_CLASS = (
     "leaves_out_arms",
     "plays_lists",
     "chooses_points",
+    "reads_revealed",
+    "follows_graph",
     "knows_neighbours",
     "plays_population",
     "knows_bandits",

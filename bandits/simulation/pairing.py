@@ -7,7 +7,6 @@ single-learner agent plays as independent `Copies`.
 
 from __future__ import annotations
 
-import dataclasses
 from functools import partial
 from typing import Any
 
@@ -56,7 +55,7 @@ def build_player(agent: Spec, spec: Spec, environment: Any, streams: Any, *, hor
             f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
         )
     problem = problem_for(agent, environment.problem, horizon)
-    problem = dataclasses.replace(problem, **_privileged_fields(can, environment))
+    problem = problem.replace(**_privileged_fields(can, environment))
     if shuffle_arms and can.knows_neighbours:
         raise UnsupportedProblem(
             f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
@@ -155,9 +154,10 @@ def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
         UnsupportedProblem: The agent would misread the feedback, or its actions are of another kind.
     """
     can = lookup("agent", agent.name).abilities
-    if reason := _why_feedback_is_misread(problem, can.learns_from) or _why_actions_differ(problem, can):
+    reason = _why_feedback_is_misread(problem, can.learns_from) or _why_graph_is_misread(problem, can)
+    if reason := reason or _why_actions_differ(problem, can):
         raise UnsupportedProblem(f"agent {agent.label}: {reason}")
-    return dataclasses.replace(problem, horizon=horizon if can.uses_horizon else None)
+    return problem.replace(horizon=horizon if can.uses_horizon else None)
 
 
 def _privileged_fields(can: Abilities, environment: Any) -> dict[str, Any]:
@@ -196,6 +196,24 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
             "use an agent that learns from side observations, such as pooled_ucb"
         )
     return None
+
+
+def _why_graph_is_misread(problem: Problem, can: Abilities) -> str | None:
+    """Return the reason why an agent would count on side observations that do not come; None if it would not."""
+    uses_graph = can.reads_revealed or "observations" in can.learns_from
+    if not uses_graph or problem.why_graph_is_uncertain is None or _plays_uncertain_graph(problem, can):
+        return None
+    able = [entry.name for entry in entries("agent") if _plays_uncertain_graph(problem, entry.abilities)]
+    others = f"{', '.join(able)}, or " if able else ""
+    declaration = "reads_revealed" if problem.graph_at is None else "reads_revealed and follows_graph"
+    return (
+        f"expects the same side observations from every play of an arm, but {problem.why_graph_is_uncertain}: use "
+        f"{others}an agent that declares {declaration}"
+    )
+
+
+def _plays_uncertain_graph(problem: Problem, can: Abilities) -> bool:
+    return can.reads_revealed and (problem.graph_at is None or can.follows_graph)
 
 
 def _why_actions_differ(problem: Problem, can: Abilities) -> str | None:

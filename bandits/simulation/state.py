@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..feedback_graph import FeedbackGraph
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
@@ -53,7 +54,7 @@ def part(holder: Any, name: Any) -> Any:
     return holder[name] if isinstance(holder, dict | list | tuple) else getattr(holder, name)
 
 
-_CONSTANT = (Problem, type)
+_CONSTANT = (Problem, FeedbackGraph, type)
 _DATA = (np.ndarray, np.generic, str, bytes, int, float, type(None))
 _CLOSED = (*_DATA, Stream, Streams, Key)
 

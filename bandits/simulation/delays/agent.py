@@ -16,15 +16,18 @@ update.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
+from ...feedback_graph import Revealed
 from ...interfaces import SupportsLearnEach, SupportsPendingPlays, SupportsRecommendation, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...numerics.streams import Streams
-from ...protocol import Agent, Feedback, Problem
+from ...problem import SparseFeedback
+from ...protocol import Abilities, Agent, Feedback, Problem
 from .arm_reset import ArmReset
 from .masked_update import MaskedUpdate
 from .queues import ConstantDelayQueue, DelayedRewards, DelayQueue, RandomDelayQueue
@@ -73,6 +76,8 @@ class DelayedAgent:
             self.answer = agent.answer
         self._regret = np.full(streams.size, np.nan)  # for the log alone
         self._lists = problem.n_places is not None
+        self._problem = problem
+        self._sparse = problem.has_side_observations and Abilities.of(agent).reads_revealed
         self._renewed = renewed
         self._lane = np.arange(streams.size)
         self._arm_reset = None if renewed is None else ArmReset(agent, problem, streams.size)
@@ -105,14 +110,26 @@ class DelayedAgent:
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Queue a play with the arrays (``notes``) that its update will need; they are popped again from the end."""
         notes = self._round_state.notes(self._context, action)
-        if feedback.observations is not None and self._learn_each is None:
-            notes.append(feedback.observations)
+        if self._learn_each is None:
+            notes.extend(self._observations(action, feedback))
         if self._arm_reset is not None:
             notes.append(self._arm_reset.times[action, self._lane])
         if self._lists:
             notes.append(action)
             action = action[0]  # a queue holds one arm for each play, so the slate travels as a note
         self._queue.send(t, action, feedback.reward, notes)
+
+    def _observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
+        """Return the arrays with the observations beside the reward, in the form that the agent reads."""
+        if self._sparse:
+            return feedback.revealed(self._problem, action)
+        return () if feedback.observations is None else (feedback.observations,)
+
+    def _feedback(self, reward: FloatArray, observations: Sequence[NDArray[Any]]) -> Feedback:
+        """Rebuild the feedback of a play from its reward and the arrays of `_observations`."""
+        if self._sparse:
+            return SparseFeedback(reward, self._regret, lists=Revealed(*observations), n_arms=self._problem.n_arms)
+        return Feedback(reward, self._regret, *observations)
 
     def _receive(self, t: int) -> Iterator[tuple[int, DelayedRewards]]:
         """Yield the rewards that arrive in round t, each group with the round that it counts for.
@@ -146,7 +163,7 @@ class DelayedAgent:
     def _update(self, t: int, rewards: DelayedRewards) -> None:
         """Call `update` for at most one play of each replication."""
         action, reward, notes, arrived, _ = rewards
-        feedback = Feedback(reward, self._regret, *self._round_state.remind(t, notes))
+        feedback = self._feedback(reward, self._round_state.remind(t, notes))
         if self._lists and arrived is not None and feedback.observations is not None:
             feedback.observations[:, ~arrived] = np.nan  # as if no position was examined
         if arrived is None or self._lists:

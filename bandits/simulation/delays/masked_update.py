@@ -21,6 +21,7 @@ from ...errors import PlayError
 from ...interfaces import SupportsMaskedUpdate, supports
 from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
+from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, Problem
 from ..state import Leaf, leaves, part
 
@@ -105,10 +106,14 @@ class MaskedUpdate:
             "define update_some(t, action, feedback, seen)"
         )
         low, high = self._problem.reward_range or (0.0, 1.0)
-        other_action = np.where(seen, action, (action + 1) % self._problem.n_arms)
+        n_arms = self._problem.n_arms
+        other_action = np.where(seen, action, (action + 1) % n_arms)
         other_reward = np.where(feedback.reward == low, high, low)
         other_feedback = replace(feedback, reward=np.where(seen, feedback.reward, other_reward))
-        if feedback.observations is not None:
+        if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
+            lists = feedback.lists._replace(values=feedback.lists.values + ~seen)
+            other_feedback = SparseFeedback(other_feedback.reward, feedback.regret, lists=lists, n_arms=n_arms)
+        elif feedback.observations is not None:
             other_feedback.observations = feedback.observations + ~seen
         rounds = (action, feedback), (other_action, other_feedback)
         before = {leaf.path: leaf.value for leaf in leaves(self._agent)}

@@ -23,7 +23,7 @@ from ...protocol import Agent, Feedback, Problem
 from ..validation import RoundValidator
 
 _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
-_NOT_PER_LEARNER = {"n_places": "slates", "box": "points", "budgets": "budgets", "observation_sd": "side observations"}
+_NOT_PER_LEARNER = {"n_places": "slates", "box": "points", "budgets": "budgets", "feedback_graph": "side observations"}
 
 
 @kernel

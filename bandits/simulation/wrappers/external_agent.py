@@ -51,6 +51,8 @@ class _ForeignAgent:
     # Only an object shows whether it takes absent arms and side observations, so the constructor checks both.
     leaves_out_arms = True
     learns_from: tuple[str, ...] = ("reward", "observations")
+    reads_revealed = True
+    follows_graph = True  # an object that asks for the noise matrix is refused where that would mislead
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
@@ -116,6 +118,7 @@ class _ForeignAgent:
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Update the policies that ``seen`` marks."""
         roles = self._learn.call.names
+        revealed = feedback.revealed(self._problem, action) if "observations" in roles else None
         for b in np.flatnonzero(seen).tolist():
             arm = int(action[b])
             values: dict[str, Any] = {"t": t, "arm": arm, "reward": float(feedback.reward[b])}
@@ -123,8 +126,8 @@ class _ForeignAgent:
                 values |= self._context_of(b)
             if "chosen_features" in roles:
                 values["chosen_features"] = values["arm_features"][arm]
-            if "observations" in roles:
-                values["observations"] = self._observations_of(b, arm, feedback)
+            if revealed is not None:  # in a dict, no unobserved arm can be read as a 0
+                values["observations"] = revealed.of_replication(b)
             if "costs" in roles and feedback.costs is not None:
                 values["costs"] = feedback.costs[:, b].copy()
             self._learn(self._policies[b], values, self._generators.get(b))
@@ -140,13 +143,6 @@ class _ForeignAgent:
             return {"available": list(range(self._problem.n_arms)), "absent": []}
         absent = self._absent[:, b]
         return {"available": np.flatnonzero(~absent).tolist(), "absent": np.flatnonzero(absent).tolist()}
-
-    def _observations_of(self, b: int, arm: int, feedback: Feedback) -> dict[int, float]:
-        """Return the value of each arm that a pull has revealed. In a dict, no unobserved arm can be read as a 0."""
-        assert self._problem.observation_sd is not None  # else the role is left out
-        assert feedback.observations is not None
-        revealed = np.flatnonzero(np.isfinite(self._problem.observation_sd[arm]))
-        return dict(zip(revealed.tolist(), feedback.observations[revealed, b].tolist(), strict=True))
 
 
 class _Method:
@@ -167,7 +163,7 @@ def _facts(problem: Problem, call: Call) -> dict[str, Any]:
     facts |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
     if problem.context is not None:
         facts["n_features"] = problem.context.n_features
-    if problem.observation_sd is not None and call.names.keys() & {"observation_sd", "adjacency"}:
+    if problem.has_side_observations and call.names.keys() & {"observation_sd", "adjacency"}:
         sd = np.array(problem.observation_sd)  # a copy for each object
         facts |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
     return facts
@@ -210,7 +206,7 @@ def _learning(policy: Any, problem: Problem, select: _Method) -> _Method:
             f"'{doubtful}' of {written_call(function)} may be the arm or its features: name it arm, context or "
             "chosen_features"
         )
-    if problem.observation_sd is not None and call.names.get("reward") in ("rewards", "values", "payoffs"):
+    if problem.has_side_observations and call.names.get("reward") in ("rewards", "values", "payoffs"):
         raise BadParameter(
             f"'{call.names['reward']}' of {written_call(function)} may be the reward of the arm played or the side "
             "observations: name it reward, or observations for a dict from arm to value"
@@ -241,7 +237,7 @@ def _fitted(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
         UnsupportedProblem: Such a parameter has no default.
     """
     reasons = dict(_NOT_OFFERED)
-    if problem.observation_sd is not None:
+    if problem.has_side_observations:
         del reasons["observations"]
     if problem.budgets is not None:
         del reasons["costs"]

@@ -81,7 +81,7 @@ class _ExternalEnvironment:
     def step(self, t: int, action: IntArray) -> Feedback:
         results = [_as_feedback(result) for result in self._call("step", t, action.tolist())]
         shapes: dict[str, tuple[int, ...]] = {"reward": (), "regret": ()}
-        if self.problem.observation_sd is not None:
+        if self.problem.has_side_observations:
             shapes["observations"] = (self.problem.n_arms,)
         if self.problem.budgets is not None:
             shapes["costs"] = (len(self.problem.budgets),)

@@ -67,7 +67,7 @@ def why_not_shuffled(problem: Problem) -> str | None:
     reasons = {
         "the environment is multi-agent": problem.n_learners is not None,
         "some are sleeping arms": problem.absent is not None,
-        "they are linked by side observations": problem.observation_sd is not None,
+        "they are linked by side observations": problem.has_side_observations,
         "only certain slates are allowed": problem.lists is not None,
         "the last one skips the round": problem.budgets is not None,
         "each has a numeric value": problem.arm_values is not None,

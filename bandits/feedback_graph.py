@@ -1,0 +1,192 @@
+"""Sparse feedback graphs, and the side observations of a round along their edges. Memory follows the edges."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from .errors import UnsupportedProblem
+from .numerics.arrays import FloatArray, IntArray
+from .numerics.kernels import kernel, unsigned
+from .text.wording import file_size
+
+MAX_DENSE_ARMS = 10_000  # a K x K matrix then takes 800 MB, and its users make several
+
+
+@dataclass(frozen=True, eq=False)
+class FeedbackGraph:
+    """A weighted feedback graph in compressed sparse rows, with a row for each arm played.
+
+    Playing arm i reveals the arms ``seen[start[i]:start[i + 1]]``. That includes i only if it has a self-loop. Do not
+    change the arrays: the environment and all agents share them.
+
+    Attributes:
+        start: Position of the first edge of each arm, and last the number of edges E, int64 (K + 1,).
+        seen: The arm that each edge reveals, increasing within a row, int64 (E,).
+        sd: Standard deviation of the noise on each edge, finite and at least 0, (E,).
+
+    Example:
+        >>> graph = FeedbackGraph.of_edges(3, played=[0, 0, 1, 2], seen=[0, 2, 1, 2], sd=0.5)
+        >>> graph.seen[graph.edges_of(0)].tolist(), graph.degrees.tolist()
+        ([0, 2], [2, 1, 1])
+    """
+
+    start: IntArray
+    seen: IntArray
+    sd: FloatArray
+
+    @classmethod
+    def of_edges(cls, n_arms: int, played: ArrayLike, seen: ArrayLike, sd: ArrayLike) -> FeedbackGraph:
+        """Build a graph from directed edges in any order, with one noise level for all or one for each.
+
+        An edge that is repeated keeps its lowest level, and one of infinite noise is left out.
+
+        Raises:
+            ValueError: An edge has an end that is no arm, or a level that is negative or NaN.
+        """
+        ends = np.array([played, seen], dtype=np.int64)
+        levels = np.broadcast_to(np.asarray(sd, dtype=np.float64), ends.shape[1:])
+        if (outside := ends[(ends < 0) | (ends >= n_arms)]).size:
+            raise ValueError(f"graph contains arm {outside[0]}, expected 0..{n_arms - 1}")
+        if (wrong := levels[~(levels >= 0)]).size:
+            raise ValueError(f"a noise level must be at least 0, or inf for an unobserved arm, got {wrong[0]:g}")
+        cells = ends[0] * n_arms + ends[1]
+        order = np.lexsort((levels, cells))
+        order = order[np.isfinite(levels[order])]
+        order = order[np.diff(cells[order], prepend=-1) > 0]
+        return cls(np.searchsorted(ends[0, order], np.arange(n_arms + 1)), ends[1, order], levels[order])
+
+    @classmethod
+    def of_matrix(cls, sd: ArrayLike) -> FeedbackGraph:
+        """Build a graph from a noise matrix (K, K), whose row is the arm played, with infinity for no edge."""
+        matrix = np.asarray(sd, dtype=np.float64)
+        played, seen = np.nonzero(np.isfinite(matrix))
+        return cls(np.searchsorted(played, np.arange(len(matrix) + 1)), seen.copy(), matrix[played, seen])
+
+    @classmethod
+    def union(cls, graphs: Sequence[FeedbackGraph]) -> FeedbackGraph:
+        """Return the graph of all edges that any of these graphs has, each at its lowest noise level."""
+        played = np.concatenate([graph.played for graph in graphs])
+        seen = np.concatenate([graph.seen for graph in graphs])
+        return cls.of_edges(graphs[0].n_arms, played, seen, np.concatenate([graph.sd for graph in graphs]))
+
+    @property
+    def n_arms(self) -> int:
+        """Number of arms K."""
+        return self.start.size - 1
+
+    @property
+    def degrees(self) -> IntArray:
+        """Number of arms that each arm reveals, (K,)."""
+        return np.diff(self.start)
+
+    @cached_property
+    def max_degree(self) -> int:
+        """Largest number of arms that one arm reveals."""
+        return int(self.degrees.max())
+
+    @property
+    def played(self) -> IntArray:
+        """The arm whose play reveals each edge, (E,)."""
+        return np.repeat(np.arange(self.n_arms), self.degrees)
+
+    @cached_property
+    def own_sd(self) -> FloatArray:
+        """Noise level at which each arm observes itself, (K,); infinite without a self-loop."""
+        loops = self.played == self.seen
+        own = np.full(self.n_arms, np.inf)
+        own[self.seen[loops]] = self.sd[loops]
+        return own
+
+    def edges_of(self, arm: int) -> slice:
+        """Return the positions of an arm's edges in ``seen`` and ``sd``."""
+        return slice(self.start[arm], self.start[arm + 1])
+
+    def probabilities(self, edge_probability: float) -> FloatArray:
+        """Return the probability that each edge fires, (E,): 1 for self-loops, and the given one for the others."""
+        return np.where(self.played == self.seen, 1.0, edge_probability)
+
+    def matrix(self) -> FloatArray:
+        """Return a new noise matrix (K, K), whose row is the arm played, with infinity for no edge.
+
+        Raises:
+            UnsupportedProblem: There are more than 10,000 arms.
+        """
+        if (n_arms := self.n_arms) > MAX_DENSE_ARMS:
+            raise UnsupportedProblem(
+                f"needs the feedback graph as a matrix, which takes {file_size(8 * n_arms**2)} for {n_arms:,} arms "
+                f"(the limit is {MAX_DENSE_ARMS:,}): use an agent for sparse graphs, which reads problem.feedback_graph"
+            )
+        matrix = np.full((n_arms, n_arms), np.inf)
+        matrix[self.played, self.seen] = self.sd
+        return matrix
+
+
+class Revealed(NamedTuple):
+    """The side observations of one round, as a list for each replication. D is at least the largest ``count``.
+
+    Replication b has observed the arms ``arms[:count[b], b]``, in increasing order; later rows mean nothing. The arm
+    played is among them if it has a self-loop.
+
+    Attributes:
+        count: Number of arms that were observed, int64 (B,).
+        arms: These arms, int64 (D, B).
+        values: Their observations, (D, B).
+        sd: The stated noise level of each observation, (D, B).
+    """
+
+    count: IntArray  # type: ignore[assignment]  # hides tuple.count
+    arms: IntArray
+    values: FloatArray
+    sd: FloatArray
+
+    @classmethod
+    def nothing(cls, max_degree: int, size: int) -> Revealed:
+        """Return empty lists for ``size`` replications, with room for ``max_degree`` observations in each."""
+        shape = (max_degree, size)
+        return cls(np.zeros(size, np.int64), np.zeros(shape, np.int64), np.zeros(shape), np.zeros(shape))
+
+    @classmethod
+    def of_table(cls, graph: FeedbackGraph, action: IntArray, observations: FloatArray) -> Revealed:
+        """Pick the entries of a table of observations (K, B) that the arms played (B,) reveal."""
+        revealed = cls.nothing(graph.max_degree, action.size)
+        _gather(graph.start, graph.seen, graph.sd, action, observations, *revealed)
+        return revealed
+
+    def table(self, n_arms: int) -> FloatArray:
+        """Return the observations by arm, (K, B), with 0 where an arm was not observed."""
+        table = np.zeros((n_arms, self.count.size))
+        _scatter(self.count, self.arms, self.values, table)
+        return table
+
+    def of_replication(self, b: int) -> dict[int, float]:
+        """Return the observations of one replication by arm."""
+        n = self.count[b]
+        return dict(zip(self.arms[:n, b].tolist(), self.values[:n, b].tolist(), strict=True))
+
+
+@kernel
+def _gather(
+    start: IntArray, seen: IntArray, edge_sd: FloatArray, action: IntArray, table: FloatArray,
+    count: IntArray, arms: IntArray, values: FloatArray, sd: FloatArray,
+) -> None:  # fmt: skip  # the graph and the round, then the fields of `Revealed`
+    for b in range(action.size):
+        first = start[unsigned(action[b])]
+        count[b] = start[unsigned(action[b] + 1)] - first
+        for n in range(count[b]):
+            edge = unsigned(first + n)
+            arms[n, b] = seen[edge]
+            values[n, b] = table[unsigned(seen[edge]), b]
+            sd[n, b] = edge_sd[edge]
+
+
+@kernel
+def _scatter(count: IntArray, arms: IntArray, values: FloatArray, table: FloatArray) -> None:
+    for b in range(count.size):
+        for n in range(count[b]):
+            table[unsigned(arms[n, b]), b] = values[n, b]
