@@ -270,8 +270,8 @@ def plot(
     kind: Annotated[
         list[str],
         Option(
-            help="regret, ratio, distribution, difference, allocation, messages, bits, spreading, learners, cost, all; "
-            "may be repeated. For neural runs: overview or pictures."
+            help="regret, ratio, distribution, difference, allocation, messages, bits, spreading, learners, "
+            "learner_curves, cost, all; may be repeated. For neural runs: overview or pictures."
         ),
     ] = ["regret"],
     out: Annotated[

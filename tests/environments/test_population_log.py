@@ -192,6 +192,37 @@ def test_each_learner_is_logged_and_drawn_with_its_bandit():
         draw(summed, "learners")
 
 
+def test_each_honest_learner_has_a_curve_in_the_colour_of_its_bandit():
+    env = environment("collaborative", n_learners=4, n_bandits=2, n_arms=8, malicious=[1])
+    agents = [agent("isolated_ucb"), agent("uniform")]
+    log = simulate(env, agents, horizon=50, replications=3, checkpoints=[9, 50], extras=("learners",))
+    assert "learner_curves" in kinds_for(log)
+    panel, other = draw(log, "learner_curves").axes
+    means = log.select(["isolated_ucb"]).to_pandas().groupby(["learner", "t"]).regret.mean()
+    for line, learner in zip(panel.lines, (0, 2, 3), strict=True):
+        assert line.get_ydata() == pytest.approx(means[learner].tolist())
+    assert panel.lines[0].get_color() == panel.lines[1].get_color() != panel.lines[2].get_color()
+    assert panel.get_ylim() == other.get_ylim()
+
+
+def test_the_worst_learner_stands_beside_the_group_in_tables_and_reports(bandits, tmp_path):
+    team = ("--environment", "collaborative(n_learners=4, n_bandits=2, n_arms=8)", "--agents", "isolated_ucb")
+    options = ("--horizon", 50, "--replications", 3, "--per-learner", "--report", "--backend", "serial")
+    reply = bandits("run", *team, *options, "--out", tmp_path / "run")
+    log = load(tmp_path / "run")
+    worst = log.to_pandas(at=50).groupby("replication").regret.max().mean()
+    assert log.summary().worst_regret[0] == pytest.approx(worst)
+    for text in (reply.out, (tmp_path / "run/report.html").read_text()):
+        assert "worst learner" in text
+        assert f"{worst:.3g} [" in text
+
+
+def test_learners_are_named_on_the_axis():
+    env = environment("collaborative", n_bandits=2, n_arms=4, assignment={"Oslo": 1, "Lima": 0})
+    log = simulate(env, agent("isolated_ucb"), horizon=9, replications=2, extras=("learners",))
+    assert [label.get_text() for label in draw(log, "learners").axes[0].get_xticklabels()] == ["Lima", "Oslo"]
+
+
 def test_regret_against_bits_compares_arms_with_arrays():
     env = environment("collaborative", n_learners=4, n_bandits=1, n_arms=8, network="ring")
     log = simulate(env, [agent("gosine"), agent("consensus_ucb")], horizon=30, replications=3)

@@ -13,7 +13,7 @@ from .kinds.allocation import draw_allocation
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
-from .kinds.learners import draw_learners
+from .kinds.learners import draw_learner_curves, draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret
@@ -34,6 +34,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "bits": draw_bits,
     "spreading": draw_spreading,
     "learners": draw_learners,
+    "learner_curves": draw_learner_curves,
     "cost": draw_cost,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
@@ -63,7 +64,7 @@ def draw(
     Args:
         opened: Log, from `bandits.load` or `bandits.simulate`.
         kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation" or "cost"; in
-            multi-agent settings also "messages", "bits", "spreading" and "learners".
+            multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
@@ -125,7 +126,7 @@ def taken(choice: str) -> list[str]:
 def kinds_for(opened: Log) -> list[str]:
     """Kinds of figures that fit a run."""
     fits = dict.fromkeys(_MULTI_AGENT, any(facts.n_learners is not None for facts in opened.cells))
-    fits["learners"] = any(facts.learners > 1 for facts in opened.cells)
+    fits["learners"] = fits["learner_curves"] = any(facts.learners > 1 for facts in opened.cells)
     fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
     groups = by_environment(opened.cells).values()
     paired = all(len({facts.noise for facts in group}) == 1 for group in groups)

@@ -197,6 +197,8 @@ def axis_name(column: str, facts: CellInfo) -> str:
     """Return the axis label for a log column."""
     if column == "optimal":
         return "share of optimal actions"
+    if column == "worst_regret":
+        return "cumulative regret of the worst learner"
     name = column.replace("_", " ")
     if column in ("regret", "reward"):
         name = f"cumulative {name}"

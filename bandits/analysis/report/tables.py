@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...text.html import Html, html, joined
 from ...text.numbers import interval, number, percent
-from ..results.tables import share_of_uniform
+from ..results.tables import share_of_uniform, worst_learner
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
 
 if TYPE_CHECKING:
@@ -43,6 +43,7 @@ def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
     columns = {f"mean {column}": [number(value) for value in rows[column]]}
     columns["95 % interval"] = [interval(row.low, row.high) for row in rows.itertuples()]
     columns["median"] = [number(row.median) for row in rows.itertuples()]
+    columns |= worst_learner(rows)
     if rows["ratio"].notna().any():
         columns["ratio to bound"] = [
             f"{number(row.ratio, 3)} {interval(row.ratio_low, row.ratio_high, 3)}".removesuffix(" -")

@@ -67,7 +67,8 @@ def summary(
         Without ``column``, an environment's own metric, such as ``error``, is added with ``error_low`` and
         ``error_high``. Where the expected regret of uniform play is known, as in `classification`, `scored` and
         `wheel`, ``share_of_uniform``, ``share_of_uniform_low`` and ``share_of_uniform_high`` are regret and its
-        interval divided by that: the normalised regret, 1 for uniform play.
+        interval divided by that: the normalised regret, 1 for uniform play. In `collaborative`, ``worst_regret``,
+        ``worst_regret_low`` and ``worst_regret_high`` are the mean regret of the worst learner, and its interval.
 
     Raises:
         NotLogged: No agent logged the column.
@@ -90,6 +91,7 @@ def summary_rows(
         metrics = list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
     column = column or log.total
     normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)
+    has_learners = column == "regret" and any(facts.assignment for facts in log.cells)
     for facts in log.cells:
         t = facts.checkpoint(at)
         values, interval = _mean(log, facts, column, t, level, method)
@@ -110,6 +112,8 @@ def summary_rows(
             row |= dict.fromkeys((metric, f"{metric}_low", f"{metric}_high"), NAN)
             if metric == facts.metric:
                 row |= _over_bound(_mean(log, facts, metric, t, level, method)[1], 1.0, metric)
+        if has_learners:
+            row |= _worst_learner(log, facts, t, level, method, len(values))
         if normalised:
             row |= _over_bound(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
         row["bound"] = bound
@@ -120,6 +124,15 @@ def summary_rows(
             row["failure"] = failures.get(facts.cell, (None, None))[1]
         rows.append(row)
     return rows
+
+
+def _worst_learner(log: Records, facts: CellInfo, t: int, level: float, method: Method, rows: int) -> dict[str, float]:
+    """Mean and interval of the largest regret of any learner; NaN unless all ``rows`` of replications have it."""
+    if rows and log.logs(facts, "worst_regret"):
+        values, interval = _mean(log, facts, "worst_regret", t, level, method)
+        if len(values) == rows:  # replications of an earlier release lack it
+            return _over_bound(interval, 1.0, "worst_regret")
+    return dict.fromkeys(("worst_regret", "worst_regret_low", "worst_regret_high"), NAN)
 
 
 def _mean(

@@ -82,6 +82,7 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
         "95 % interval": [interval(unit * row["low"], unit * row["high"]) for row in rows],
     }
     title = f"{best['environment']}   T = {best['t']:,}, {count(n, 'replication')}"
+    columns |= worst_learner(rows)
     if bounded := [row for row in rows if not isnan(row["bound"])]:
         title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
         columns["ratio to bound"] = [number(row["ratio"], 3) for row in rows]
@@ -91,13 +92,23 @@ def _environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTa
     return TextTable.of(title, columns)
 
 
+def worst_learner(summary: Summary) -> dict[str, list[str]]:
+    """The column with the regret of the worst learner, and its interval; none where that is not logged."""
+    return _further_column(summary, "worst_regret", "worst learner")
+
+
 def share_of_uniform(summary: Summary) -> dict[str, list[str]]:
     """The column with regret in per cent of uniform play's, and its interval; none where that is unknown."""
-    shares = [[100 * row.get(f"share_of_uniform{end}", nan) for end in ("", "_low", "_high")] for row in _rows(summary)]
-    texts = [f"{number(mean, 3)} {interval(low, high, 3)}".removesuffix(" -") for mean, low, high in shares]
-    if all(isnan(mean) for mean, _, _ in shares):
+    return _further_column(summary, "share_of_uniform", "% of uniform", factor=100)
+
+
+def _further_column(summary: Summary, name: str, heading: str, factor: float = 1) -> dict[str, list[str]]:
+    """Means and intervals of a quantity that stands beside the summarised one; none if no row has it."""
+    rows = _rows(summary)
+    if all(f"{name}_low" not in row or isnan(row[name]) for row in rows):
         return {}
-    return {"% of uniform": texts}
+    values = [[factor * row.get(f"{name}{end}", nan) for end in ("", "_low", "_high")] for row in rows]
+    return {heading: [f"{number(mean, 3)} {interval(low, high, 3)}".removesuffix(" -") for mean, low, high in values]}
 
 
 def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:

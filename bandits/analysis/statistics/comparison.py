@@ -48,7 +48,7 @@ LARGER_IS_BETTER = frozenset(
     {"reward", "reward_per_round", "average_reward", "optimal", "fitted", "holders", "accuracy", "psnr", "ssim"}
 )
 SMALLER_IS_BETTER = frozenset(
-    {"regret", "simple_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
+    {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
 )
 TOGETHER = 10_000  # replications: with more, one test at a time is as fast, and needs less memory
 
