@@ -4,7 +4,7 @@ Each setting has one instance, played by the agent that we recommend and by a co
 other simple one beat when we tried them. All agents have their defaults. ``make quickstart`` runs this.
 
 The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
-everywhere: Thompson sampling is enough on most small feedback graphs, gossip loses if few learners share a bandit, and
+everywhere: Thompson sampling is enough on most small feedback graphs, clustering needs learners who share a bandit, and
 LinUCB with a tuned ``alpha`` comes close to the self-tuning one. On wheels with a narrower rim, that one sometimes
 misses a large reward for good. The page of each setting has more results.
 """
@@ -42,7 +42,7 @@ _add_setting(
 _add_setting(
     "Multi-agent: 12 learners on 2 bandits",
     environment("collaborative", n_learners=12, n_bandits=2, n_arms=24),
-    recommended=agent("gossip"),
+    recommended=agent("clustered_thompson"),
     control=agent("thompson_beta"),  # each learner on its own, without messages
 )
 _add_setting(
