@@ -74,7 +74,7 @@ def run_tasks(
         if name != "serial":
             say(_announcement(name, queue, workers))
         if name == "ray":
-            results = RayBackend(workers, settings.ray_address, user_code(), say).run(next_task)
+            results = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled).run(next_task)
         elif name == "pool" or isolated:
             results = _in_pool(next_task, list(gpus[:workers]), user_code(), settings.crew)
         else:

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Generator
 from contextlib import suppress
 from dataclasses import replace
+from threading import Event
 from typing import Any, cast
 
 from ..errors import BackendLost, UsageError
@@ -40,10 +41,12 @@ _LOCAL_ENVIRONMENT = {
     "RAY_gcs_rpc_server_reconnect_timeout_s": "5",  # nobody will start its server again
     "RAY_worker_niceness": "0",  # by default its workers give way to all others, with 15
 }
+_NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C stops the run and keeps finished parts"
+_CORES_AGAIN = "a node has joined the Ray cluster: going on"
 _PULSE_S = 5.0  # how often to look whether the head of a cluster is there
 _PATIENCE_S = 25.0  # how long it may be away
 
-# From the relay: a result, a task that needs a file, how many tasks Ray can take at once, or a line for the user.
+# From the relay: a result, a task that needs a file, the number of Ray's cores, or a line for the user.
 _Message = Result | Unfinished | int | str
 
 
@@ -56,6 +59,7 @@ class RayBackend:
             started for the run, out of reach of other machines.
         code: User code that each worker must load.
         say: Gets the lines that a user should read meanwhile.
+        stalled: An event that is set while the cluster has no cores.
     """
 
     def __init__(
@@ -64,11 +68,13 @@ class RayBackend:
         address: str | None = None,
         code: UserCode = NOTHING,
         say: Callable[[str], None] = lambda text: None,
+        stalled: Event | None = None,
     ) -> None:
         self._workers = workers
         self._address = address
         self._code = code
         self._say = say
+        self._stalled = stalled or Event()
 
     def run(self, next_task: Callable[[], Task | None]) -> Generator[Result]:
         """Run tasks and yield their results.
@@ -91,7 +97,8 @@ class RayBackend:
                 if isinstance(message, str):
                     self._say(message)
                 elif isinstance(message, int):
-                    capacity = message
+                    capacity = 2 * max(self._workers, message)  # as many tasks wait as run
+                    self._note_stall(address is not None and message == 0)
                 elif isinstance(message, Unfinished):
                     pipe.send_with_file(message)
                 else:
@@ -111,6 +118,15 @@ class RayBackend:
             connection.close()
             process.join(20.0)
             process.kill()
+
+    def _note_stall(self, stalled: bool) -> None:
+        """Tell the user when the cluster has lost its last core, and when it has one again."""
+        if stalled and not self._stalled.is_set():
+            self._stalled.set()
+            self._say(_NO_CORES)
+        elif not stalled and self._stalled.is_set():
+            self._stalled.clear()
+            self._say(_CORES_AGAIN)
 
 
 class _RelayPipe:

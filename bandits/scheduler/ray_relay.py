@@ -37,8 +37,6 @@ from .tasks import Result, Task
 from .worker import execute_in_time
 
 RAY_DIED = "Ray has died, and its running tasks are lost"
-_NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C stops the run and keeps finished parts"
-_CORES_AGAIN = "a node has joined the Ray cluster: going on"
 _LOOK_S = 1.0  # between two looks at the size of the cluster
 _MOST_MISSES = 10  # files that a job may ask for in vain: one that reads its own temporary files would ask for ever
 
@@ -75,7 +73,7 @@ def relay(connection: Any, address: str | None, workers: int, code: UserCode) ->
     try:
         own_folder = _start(ray, address, workers)
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # the driver's business, too: it closes the connection
-        dispatcher = _Dispatcher(ray, outbox, workers, code, on_cluster=address is not None)
+        dispatcher = _Dispatcher(ray, outbox, code, on_cluster=address is not None)
         while True:
             dispatcher.watch_resources()
             if not connection.poll(_LOOK_S):
@@ -171,15 +169,13 @@ class _Dispatcher:
     Args:
         ray: The module, connected.
         outbox: Messages to the driver.
-        workers: Least number of cores to reckon with.
         code: User code that each worker must load.
         on_cluster: Whether Ray was running before. Its nodes may then come and go, and lack the driver's files.
     """
 
-    def __init__(self, ray: Any, outbox: _Outbox, workers: int, code: UserCode, *, on_cluster: bool) -> None:
+    def __init__(self, ray: Any, outbox: _Outbox, code: UserCode, *, on_cluster: bool) -> None:
         self._ray = ray
         self._outbox = outbox
-        self._workers = workers
         self._on_cluster = on_cluster
         self._code = ray.put(code) if code else code  # it may be large, but to fetch it costs each task time
         self.files = _SharedFiles(ray.put)
@@ -195,20 +191,15 @@ class _Dispatcher:
         self._lacking_gpus: set[float] = set()  # requests that the user was told about
 
     def watch_resources(self) -> None:
-        """Tell the driver how many tasks Ray can take, at first and after a change; and the user if it has no cores."""
+        """Tell the driver how many cores Ray has, at first and after each change."""
         if time.monotonic() - self._looked_at < _LOOK_S:
             return
         self._resources = self._ray.cluster_resources()
         self._looked_at = time.monotonic()
         cores = int(self._resources.get("CPU", 0))
-        if cores == self._cores:
-            return
-        self._outbox.send(2 * max(self._workers, cores))  # as many tasks wait as run
-        if self._on_cluster and cores == 0:
-            self._outbox.send(_NO_CORES)
-        elif self._on_cluster and self._cores == 0:
-            self._outbox.send(_CORES_AGAIN)
-        self._cores = cores
+        if cores != self._cores:
+            self._cores = cores
+            self._outbox.send(cores)
 
     def submit(self, task: Task) -> None:
         """Hand a task to Ray, with the files that its job is known to read.

@@ -196,6 +196,8 @@ def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
 
 def _reasons_to_wait(queue: TaskQueue, start: float) -> Iterator[str]:
     """Yield a line for each running task that compiles, is late, or reports its own progress."""
+    if queue.stalled.is_set():  # none is running, as the backend has said
+        return
     for task, since in tuple(queue.running.values()):
         age = time.monotonic() - since
         label = task.job.label

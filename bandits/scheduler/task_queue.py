@@ -14,6 +14,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import chain, islice, pairwise
+from threading import Event
 
 from .jobs import Estimate, Job
 from .tasks import Result, Task
@@ -63,6 +64,7 @@ class TaskQueue:
     Attributes:
         running: Tasks that were handed out, each with its start time.
         waiting: Keys of the jobs that were skipped because a dependency failed.
+        stalled: An event that the backend sets while it has no cores for the tasks that were handed out.
     """
 
     def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:
@@ -78,6 +80,7 @@ class TaskQueue:
         self._whole_s: list[float] = []  # of tasks that were played without being measured
         self.running: dict[object, tuple[Task, float]] = {}
         self.waiting: list[str] = []
+        self.stalled = Event()
 
     def add(self, job: Job) -> None:
         """Add a job that is not in the queue. It is not profiled: all its replications are one task."""

@@ -17,11 +17,13 @@ from small_study import STUDY
 from bandits.errors import BackendLost, FailureWarning, UsageError
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start
-from bandits.scheduler import ray_address, ray_backend, ray_relay
+from bandits.scheduler import ray_address, ray_backend, ray_relay, run_jobs
 from bandits.scheduler.backends import RayBackend, choose_backend
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
+from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.tasks import Task
+from bandits.simulation.job import SimulationJob
 from bandits.version import __version__
 
 
@@ -124,6 +126,24 @@ def test_a_run_ends_once_its_cluster_no_longer_listens(port, monkeypatch):
     with pytest.raises(BackendLost):
         list(RayBackend(1, f"ray://{port.address}").run(lambda: "a task"))
     assert relay.recv() == "a task"
+
+
+def test_a_cluster_without_cores_is_waited_for_and_not_said_to_compile(port, monkeypatch):
+    queue = TaskQueue([(SimulationJob(STUDY.cells()[0]), [(0, 2)])])
+    monkeypatch.setattr(run_jobs, "_SHORT_WAIT_S", -1.0)
+    said, reasons = [], []
+    cores = iter([0, 2])
+
+    def receive(pipe):
+        reasons.append(any("compiling" in line for line in run_jobs._reasons_to_wait(queue, 0.0)))
+        return next(cores)
+
+    monkeypatch.setattr(ray_backend._RelayPipe, "receive", receive)
+    monkeypatch.setattr(ray_backend, "start_process", lambda *how, **there: (Mock(), Mock()))
+    with pytest.raises(RuntimeError, match="StopIteration"):
+        list(RayBackend(1, port.address, say=said.append, stalled=queue.stalled).run(lambda: queue.next(1)))
+    assert reasons == [False, False, True]
+    assert "waiting" in said[0] and "going on" in said[1]
 
 
 def test_a_lost_head_is_noticed_while_results_still_arrive(port, monkeypatch):
