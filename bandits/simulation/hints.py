@@ -8,6 +8,7 @@ import sys
 import types
 import typing
 from collections.abc import Sequence
+from itertools import chain
 from typing import Any, Literal
 
 from ..errors import BadParameter
@@ -52,8 +53,20 @@ def _converted(value: Any, hint: Any) -> Any:
     if not isinstance(value, list):
         return _WRONG
     item_hint = arguments[0] if arguments else Any
+    if _fits_as_it_is(value, item_hint):
+        return value
     items = [_converted(item, item_hint) for item in value]
     return _WRONG if _WRONG in items else items
+
+
+def _fits_as_it_is(items: list[Any], hint: Any) -> bool:
+    """Whether all items have just this plain type, or are lists of it: a short cut for the edges of a large graph."""
+    kinds = set(map(type, items))
+    if hint in (int, float, str):
+        return kinds <= {hint}
+    if kinds == {list} and _is_list(hint) and typing.get_args(hint):
+        return _fits_as_it_is(list(chain.from_iterable(items)), typing.get_args(hint)[0])
+    return False
 
 
 def _describe(hint: Any) -> str:

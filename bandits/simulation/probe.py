@@ -19,6 +19,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ..errors import PlayError
+from ..problem import SparseFeedback
 from ..protocol import Abilities, Agent, Feedback, IntArray
 
 MOST_SECONDS = 0.25  # of the first play: a slow agent or environment is looked at for fewer rounds
@@ -92,8 +93,13 @@ class _Recorder:
         self._note(t, "action", action)
         if self._chooses_points:
             self._note(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
-        for what in ("reward", "regret", "observations"):
-            self._note(t, what, getattr(feedback, what, None))
+        self._note(t, "reward", feedback.reward)
+        self._note(t, "regret", feedback.regret)
+        if isinstance(feedback, SparseFeedback) and feedback.lists is not None:  # K numbers a round may be too many
+            count, _, values, _ = feedback.lists
+            self._note(t, "observations", np.where(np.arange(len(values))[:, None] < count, values, 0.0))
+        else:
+            self._note(t, "observations", getattr(feedback, "observations", None))
         if self.apart:
             feedback = copy.deepcopy(feedback)
             feedback.regret = 1.0 - feedback.regret  # not NaN: argmax takes it for the largest, often the best arm's

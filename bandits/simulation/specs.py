@@ -432,7 +432,8 @@ def _resolve(spec: Spec) -> dict[str, Any]:
         else:
             resolved[name] = plain(parameter.default)
     for name in getattr(target, "later_parameters", ()):  # listed only where they change something, too
-        if resolved[name] == plain(accepted[name].default):
+        # A subclass inherits the tuple, whichever parameters it has.
+        if name in resolved and resolved[name] == plain(accepted[name].default):
             del resolved[name]
     for name in resolved.keys() & _agent_keywords(target):
         if inner := _as_agent(spec, name, resolved[name]):

@@ -20,6 +20,7 @@ from ..text.wording import shortened
 
 MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
 
+_SCALARS = frozenset({int, float, str, bool, type(None)})
 _TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flatter one"
 # a quoted string, which stays as it is, or else all that stands between two delimiters
 _STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[,])[^=,()\[\]{}'"]++(?=[,)\]])""")
@@ -38,6 +39,8 @@ def plain(value: Any) -> Any:
 def _plain(value: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
         raise BadParameter(_TOO_DEEP)
+    if type(value) is list and depth < MAX_DEPTH:  # a short cut, since a graph has a list for each of its edges
+        return [v if type(v) in _SCALARS else _plain(v, depth + 1) for v in value]
     if hasattr(value, "to_numpy"):
         value = value.to_numpy()
     if isinstance(value, np.ndarray):
@@ -56,12 +59,19 @@ def _plain(value: Any, depth: int) -> Any:
 @singledispatch
 def written(value: Any) -> Any:
     """Like `plain`, with the word "inf" for infinity, which JSON has no number for."""
-    value = plain(value)
-    if isinstance(value, dict):
-        return {k: written(v) for k, v in value.items()}
+    return _written(plain(value))
+
+
+def _written(value: Any) -> Any:
+    """`written` of a value that is `plain` already."""
     if isinstance(value, list):
-        return [written(v) for v in value]
-    return str(value) if isinstance(value, float) and math.isinf(value) else value
+        return [v if type(v) is int else _written(v) for v in value]
+    if isinstance(value, dict):
+        return {k: _written(v) for k, v in value.items()}
+    if isinstance(value, float):
+        return str(value) if math.isinf(value) else value
+    is_registered = written.dispatch(type(value)) is not written.dispatch(object)
+    return written(value) if is_registered else value
 
 
 def alike(now: Any, then: Any) -> bool:
@@ -70,7 +80,7 @@ def alike(now: Any, then: Any) -> bool:
         names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
         return all(alike(now.get(name), then.get(name)) for name in names)
     if isinstance(now, list) and isinstance(then, list):
-        return len(now) == len(then) and all(map(alike, now, then))
+        return now == then or (len(now) == len(then) and all(map(alike, now, then)))
     return bool(now == then)
 
 
@@ -94,10 +104,8 @@ def short(value: Any) -> str:
         widths = {len(row) if isinstance(row, list) else 0 for row in value}
         if len(widths) == 1 and max(widths) > 4:
             return f"[{len(value)} x {max(widths)}]"
-        items = [short(v) for v in value]
-        if len(items) > 4:
-            items = [*items[:2], "...", items[-1]]
-        return "[" + ", ".join(items) + "]"
+        shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
+        return "[" + ", ".join(map(short, shown)) + "]"
     return shortened(value, 100) if isinstance(value, str) else str(value)
 
 

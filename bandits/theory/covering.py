@@ -15,6 +15,7 @@ from ..numerics.arrays import FloatArray
 from . import simplex
 
 _TOLERANCE = 1e-9  # relative gap between primal and dual value
+_SPARSE_TOLERANCE = 1e-7  # the same, where exact arithmetic is out of reach
 
 
 def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
@@ -55,6 +56,40 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
             if abs(c.sum() - y @ wanted) <= _TOLERANCE * c.sum() < math.inf:
                 return c / cost, y / scale
     return None
+
+
+def solve_sparse(matrix: Any, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Solve the covering LP of `solve_simplex` for a SciPy sparse array, with HiGHS.
+
+    Variables are the costs spent, and each row is scaled to a largest entry of 1. A row's need is then the cost of
+    meeting it alone. These span many orders of magnitude where some gaps are tiny, so HiGHS's absolute tolerances may
+    leave small ones unmet: each gets the rest from its cheapest column, and the dual certifies the result.
+
+    Raises:
+        ValueError: The certificate fails.
+    """
+    from scipy.optimize import linprog
+
+    rates = matrix.multiply(1.0 / cost).tocsr()
+    scale = rates.max(axis=1).toarray().ravel()
+    scaled = rates.multiply(1.0 / scale[:, None]).tocsr()
+    cheapest = np.ravel(scaled.argmax(axis=1))
+    wanted = need / scale
+    tight = {"primal_feasibility_tolerance": 1e-9, "dual_feasibility_tolerance": 1e-9}
+    for unit in (max(np.median(wanted), 1e-9 * wanted.max()), 1e-4 * wanted.max()):
+        result = linprog(np.ones(cost.size), A_ub=-scaled, b_ub=-wanted / unit, method="highs", options=tight)
+        if result.status != 0:
+            continue
+        c = np.maximum(result.x, 0.0) * unit
+        np.add.at(c, cheapest, np.maximum(wanted - scaled @ c, 0.0))
+        y = np.maximum(-result.ineqlin.marginals, 0.0)
+        y /= max(1.0, (scaled.T @ y).max())
+        if abs(c.sum() - y @ wanted) <= _SPARSE_TOLERANCE * c.sum() < math.inf:
+            return c / cost, y / scale
+    raise ValueError(
+        f"the linear program of {need.size:,} constraints cannot be solved accurately: gaps and noise levels span too "
+        "many orders of magnitude. Round means that nearly tie."
+    )
 
 
 def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray]:

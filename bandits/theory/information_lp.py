@@ -28,23 +28,26 @@ from __future__ import annotations
 
 import math
 import warnings
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ..numerics.arrays import FloatArray, IntArray
+from ..feedback_graph import FeedbackGraph
+from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from . import simplex, simplex_batch
-from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex
+from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex, solve_sparse
 from .small_basis import new_bases, solve_by_bases
 
-__all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "lower_bound", "precisions"]
+__all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "graph_bound", "lower_bound", "precisions"]
 
 Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
 _WIDEST = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
+_MOST_DENSE = 256**2  # entries of a bound's program for our simplex; a larger one goes to HiGHS, as a sparse matrix
 _SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `small_basis`; noiseless observations exceed it
 
 
@@ -61,8 +64,8 @@ class InformationBound:
         kind: "lp", or "graves_lai" for the exact constant; they differ only if the best arm does not see itself.
         status: "optimal"; "free" if playing the best arm is enough; "infinite" if no policy is consistent with a regret
             of order log T.
-        solver: "simplex" (ours), "highs" where ours failed its certificate, "rational" (without rounding) where both
-            did, or "none" where there was nothing to solve.
+        solver: "simplex" (ours), "highs" for a large program or where ours failed its certificate, "rational"
+            (without rounding) where both did, or "none" where there was nothing to solve.
         retries: Programs that failed the certificate of our simplex.
     """
 
@@ -76,7 +79,7 @@ class InformationBound:
     retries: int = 0
 
 
-def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> InformationBound:
+def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind = "lp") -> InformationBound:
     """Compute the asymptotic regret lower bound of an instance with Gaussian side observations.
 
     Means that differ by no more than rounding count as equal. Where several arms are best all their plays are free, and
@@ -85,7 +88,8 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> Inform
 
     Args:
         means: Mean of each arm, shape (K,).
-        sigma: Standard deviations, shape (K, K), row played, column seen: 0 for noiseless, infinite for unseen.
+        sigma: Standard deviations, shape (K, K), row played, column seen: 0 for noiseless, infinite for unseen. Or a
+            `FeedbackGraph`, which never becomes a matrix.
         kind: "lp" for the linear program, "graves_lai" for the exact constant.
 
     Raises:
@@ -93,23 +97,45 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike, kind: Kind = "lp") -> Inform
     """
     _check_kind(kind)
     mean = _check_means(means)
-    precision, sd_unit = _scaled_precisions(sigma, mean.size)
+    if not isinstance(sigma, FeedbackGraph):
+        sd = _check_sigma(sigma)
+        if len(sd) != mean.size:
+            raise ValueError(
+                f"sigma has shape {sd.shape}, expected ({mean.size}, {mean.size}): there are {mean.size} means"
+            )
+        sigma = FeedbackGraph.of_matrix(sd)
+    return graph_bound(mean, [sigma], kind)
+
+
+def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = "lp") -> InformationBound:
+    """Compute `lower_bound` for feedback graphs that take turns, and that a policy knows before it plays.
+
+    Each graph comes up in a fixed share of the rounds, and exploration takes only of the order of ln T. So a policy can
+    play each arm in the graphs that suit it, and the program has a variable for each arm in each graph. The allocation
+    is their sum.
+
+    Raises:
+        ValueError: A mean or a number of arms is wrong, or a large program cannot be solved accurately.
+    """
+    _check_kind(kind)
+    mean = _check_means(means)
     n = mean.size
+    edges, sd_unit = _scaled_edges(graphs, n)
     gap = gaps(mean)
     free = gap == 0.0
     zeros = np.zeros(n)
     if free.all():
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
-    unseen = ~(precision > 0).any(axis=0)
+    unseen = ~edges.reach()
     if kind == "graves_lai" and free.sum() > 1:
-        unseen |= free & ~(precision[free] > 0).any(axis=0) & np.isfinite(precision).all(axis=0)
+        unseen |= free & ~edges.reach(free[edges.action % n]) & ~edges.reach(np.isinf(edges.precision))
     if unseen.any():
         nothing = np.full(n, np.nan)
         binding = tuple(np.flatnonzero(unseen).tolist())
         return InformationBound(math.inf, nothing, nothing, binding, kind, "infinite", "none")
     gap_unit = power_of_2(gap.max())
     gap /= gap_unit
-    exploring = _Exploration(precision, gap, free)
+    exploring = _Exploration(edges, gap, free, most_dense=_MOST_DENSE)
     if not exploring.rows.size:
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
     c, y = exploring.solve(exact=kind == "graves_lai")
@@ -264,7 +290,9 @@ class WarmSimplex:
         """Solve the program of one lane in which the compiled simplex failed."""
         gap = np.maximum(mean.max() - mean, self._gap_floor * max(1.0, float(np.ptp(mean))))
         free = np.arange(mean.size) == mean.argmax()
-        exploring = _Exploration(self._precision, np.where(free, 0.0, gap), free, self._wanted > 0)
+        played, seen = np.nonzero(self._precision)
+        edges = _Edges(played, seen, self._precision[played, seen], mean.size)
+        exploring = _Exploration(edges, np.where(free, 0.0, gap), free, self._wanted > 0)
         if not exploring.rows.size:
             return np.zeros_like(mean)
         return exploring.solve(exact=self._exact)[0]
@@ -276,28 +304,57 @@ class _Point(NamedTuple):
     slope: float  # derivative in u of the least cost
 
 
+class _Edges(NamedTuple):
+    """The edges of one or several feedback graphs. An action is an arm in one of them: ``graph * n_arms + arm``."""
+
+    action: IntArray
+    seen: IntArray
+    precision: FloatArray
+    n_arms: int
+    n_graphs: int = 1
+
+    def reach(self, chosen: BoolArray | slice = slice(None)) -> BoolArray:
+        """Whether each arm is revealed by one of the chosen edges, (K,)."""
+        return np.bincount(self.seen[chosen], minlength=self.n_arms) > 0
+
+    def matrix(self, arms: IntArray, actions: IntArray, *, sparse: bool) -> Any:
+        """The precision with which each of these arms, a row, is observed by each of these actions, a column."""
+        inside = np.isin(self.seen, arms) & np.isin(self.action, actions)
+        entries = np.searchsorted(arms, self.seen[inside]), np.searchsorted(actions, self.action[inside])
+        if sparse:
+            from scipy.sparse import csr_array
+
+            return csr_array((self.precision[inside], entries), shape=(arms.size, actions.size))
+        matrix = np.zeros((arms.size, actions.size))
+        matrix[entries] = self.precision[inside]
+        return matrix
+
+
 class _Exploration:
     """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
 
     `simplex_batch` bisects, too. This is in Python because any step may need HiGHS, which compiled code cannot call.
     """
 
-    def __init__(self, precision: FloatArray, gap: FloatArray, free: Any, wanted: Any = True) -> None:
-        finite = np.isfinite(precision).all(axis=0)
-        seen = (precision[free] > 0).any(axis=0)
-        open_rows = finite & ~seen & wanted
+    def __init__(
+        self, edges: _Edges, gap: FloatArray, free: Any, wanted: Any = True, most_dense: float = math.inf
+    ) -> None:
+        free_actions = np.tile(free, edges.n_graphs)
+        open_rows = ~edges.reach(np.isinf(edges.precision) | free_actions[edges.action]) & wanted
         if free.sum() > 1:  # several best arms need not be told apart
             open_rows &= ~free
         self.gap = gap
         self.least = float(gap[~free].min())
         self.rows = np.flatnonzero(open_rows)
-        self.columns = np.flatnonzero(~free)
+        actions = np.flatnonzero(~free_actions)
+        self.columns = actions % gap.size  # the arm of each
         self.leader = int(free.argmax())
         self.blind = self.leader in self.rows
-        self.matrix = np.ascontiguousarray(precision[np.ix_(self.columns, self.rows)].T)
+        self.sparse = self.rows.size * actions.size > most_dense
+        self.matrix = edges.matrix(self.rows, actions, sparse=self.sparse)
         self.need = np.zeros(gap.size)
         self.retries = 0
-        self.solver: Solver = "simplex"
+        self.solver: Solver = "highs" if self.sparse else "simplex"
 
     def solve(self, *, exact: bool) -> tuple[FloatArray, FloatArray]:
         """Allocation and dual. The exact program differs from the linear one only if the leader does not see itself."""
@@ -343,10 +400,10 @@ class _Exploration:
         return _Point(c, y, float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()))
 
     def _solve(self) -> tuple[FloatArray, FloatArray]:
-        """Solve for the current needs: by our simplex, else by HiGHS, else in rationals."""
+        """Solve for the current needs: a small program by our simplex, else by HiGHS, else in rationals."""
         need = self.need[self.rows]
         cost = self.gap[self.columns]
-        solution = solve_simplex(self.matrix, need, cost)
+        solution = (solve_sparse if self.sparse else solve_simplex)(self.matrix, need, cost)
         if solution is None:
             self.retries += 1
             if self.solver == "simplex":
@@ -355,9 +412,10 @@ class _Exploration:
         if solution is None:
             self.solver = "rational"
             solution = solve_rationally(self.matrix, need, cost)
-        c = np.zeros(self.gap.size)
         y = np.zeros(self.gap.size)
-        c[self.columns], y[self.rows] = solution
+        plays, y[self.rows] = solution
+        c = np.zeros(self.gap.size)
+        np.add.at(c, self.columns, plays)
         return c, y
 
 
@@ -388,16 +446,20 @@ def _check_sigma(sigma: ArrayLike) -> FloatArray:
     return sd
 
 
-def _scaled_precisions(sigma: ArrayLike, n_arms: int) -> tuple[FloatArray, float]:
-    """Precisions in units that keep them inside a double, and the standard deviation that is 1 in these units."""
-    sd = _check_sigma(sigma)
-    if sd.shape[0] != n_arms:
-        raise ValueError(f"sigma has shape {sd.shape}, expected ({n_arms}, {n_arms}): there are {n_arms} means")
-    noisy = sd[(sd > 0) & np.isfinite(sd)]
+def _scaled_edges(graphs: Sequence[FeedbackGraph], n_arms: int) -> tuple[_Edges, float]:
+    """Edges with precisions in units that keep them inside a double, and the standard deviation that is 1 in these."""
+    for graph in graphs:
+        if graph.n_arms != n_arms:
+            raise ValueError(f"the feedback graph has {graph.n_arms} arms, expected {n_arms}: there are {n_arms} means")
+    action = np.concatenate([graph.played + turn * n_arms for turn, graph in enumerate(graphs)])
+    seen = np.concatenate([graph.seen for graph in graphs])
+    sd = np.concatenate([graph.sd for graph in graphs])
+    noisy = sd[sd > 0]
     unit = float(power_of_2(noisy.min())) if noisy.size else 1.0
     if noisy.size and noisy.max() / unit > _WIDEST:
         raise ValueError(
             f"sigma ranges from {noisy.min():g} to {noisy.max():g}, which is too wide: the ratio must be at most "
             f"{_WIDEST:g}"
         )
-    return precisions(sd / unit), unit
+    with np.errstate(divide="ignore"):
+        return _Edges(action, seen, 1.0 / (sd / unit) ** 2, n_arms, len(graphs)), unit

@@ -1,23 +1,27 @@
-"""Build the feedback graph and its noise matrix from a matrix, a named graph, lists of arms or a random instance."""
+"""Build the sparse feedback graph from a matrix, a named graph, lists of arms or a random instance."""
 
 from __future__ import annotations
 
 import math
 import warnings
 from collections.abc import Sequence, Sized
+from dataclasses import dataclass
 from typing import Any, Literal, cast, get_args
 
 import numpy as np
 
 from bandits import checks
-from bandits.io.graphs.graph import describe
-from bandits.numerics.streams import Stream, Streams
-from bandits.protocol import BoolArray, FloatArray
+from bandits.feedback_graph import FeedbackGraph
+from bandits.io.graphs.graph import describe_edges
+from bandits.numerics.philox import Key
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, Problem
 from bandits.theory.information_lp import warn_of_zeros
 
 from ._given_graph import MAX_ARMS, BuiltIn, resolve
+from ._topologies import Ends, barabasi_albert, erdos_renyi, listed_edges, named_edges
 
-__all__ = ["Entry", "Graph", "Sigma", "Weights", "graph_note", "instance", "named_arms", "resolve"]
+__all__ = ["Entry", "Graph", "Sigma", "Weights", "graph_note", "instance", "resolve"]
 
 Entry = float | str | None
 Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
@@ -25,7 +29,8 @@ Graph = BuiltIn | Sequence[Sequence[int]]
 Weights = Literal["sigma", "precision", "ignore"]
 
 _SEED = 15101508  # of the numbered draws, whatever the seed of the run
-_MEANS, _SEES, _LEVELS = 0, 1, 2  # the rounds of the random stream that each draw uses
+_MEANS = 0  # the round of the random stream that draws the means; each graph has two after it
+_MOST_WARNINGS = 10
 
 
 def instance(
@@ -38,8 +43,12 @@ def instance(
     draw: int,
     self_loops: bool | None = None,
     weights: Weights | None = None,
-) -> tuple[FloatArray, FloatArray]:
-    """Return the means (K,) and the noise matrix (K, K), infinite where unobserved; draw what is not given.
+    *,
+    graphs: Sequence[Graph] | None = None,
+    edge_sd: Sequence[float] | None = None,
+    attachments: int | None = None,
+) -> tuple[FloatArray, list[FeedbackGraph]]:
+    """Return the means (K,) and the feedback graph, or those that take turns; draw what is not given.
 
     The arguments are the parameters of `GaussianSideObservations`.
 
@@ -49,78 +58,118 @@ def instance(
     checks.whole("draw", draw, 0, 2**32 - 2)
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
-    read = resolve(given | {"weights": weights, "directed": directed or None})
+    read = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
     means = read["means"]
     sigma = read["sigma"]
-    graph = read.get("graph")
-    n_arms = read["n_arms"]
+    graphs_given: list[Any] = read["graphs"] or [read.get("graph")]
     directed = bool(read.get("directed"))
     loops = read.get("self_loops") is not False
     if read.get("weights") is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
-    if draw and means is not None and graph != "random":
+    if draw and means is not None and "random" not in graphs_given and "barabasi_albert" not in graphs_given:
         raise ValueError(
             f"draw={draw} selects a random instance, but means and graph are both fixed. Remove draw or means, or use "
             "graph='random'."
         )
-    if directed and (graph is None or isinstance(graph, str)):
+    if directed and all(one is None or isinstance(one, str) for one in graphs_given):
         raise ValueError(
-            f"directed needs a list of edges [i, j] as graph, got graph={graph!r}. Pass such a list, or remove "
-            "directed."
+            f"directed needs a list of edges [i, j] as graph, got graph={graphs_given[0]!r}. Pass such a list, or "
+            "remove directed."
         )
     rows = _rows(sigma)
     drawn = Streams(_SEED, first=draw).instance
     if means is None:
-        k = _n_arms(rows, n_arms)
+        k = _n_arms(rows, read["n_arms"])
         mean = drawn.uniforms(_MEANS, k).ravel()
     else:
         mean = checks.vector("means", means)
-        k = _n_arms(mean, n_arms)
-    if (density is not None) != (graph == "random"):
-        raise ValueError(
-            f"graph='random' and density (the edge probability) need each other, got graph={graph!r} and "
-            f"density={density}. Pass both or neither."
-        )
+        k = _n_arms(mean, read["n_arms"])
+    _check_random(graphs_given, density, attachments)
     if rows is not None:
-        if graph is not None:
+        if graphs_given != [None]:
             raise ValueError(
                 "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
             )
         if not loops:
             raise ValueError("sigma is a matrix, whose diagonal already defines the self-loops. Remove self_loops.")
-        return mean, _observable(_matrix(rows, k))
-    low, high = _interval(sigma, graph)
-    if density is not None:
-        levels = _drawn(drawn, density, low, high, k)
-    else:
-        levels = np.where(_sees(graph, directed, k), low, np.inf)
-    if not loops:
-        loopless = np.setdiff1d(np.arange(k), _listed_loops(graph))
-        levels[loopless, loopless] = np.inf
-    return mean, _observable(levels)
+        return mean, _observable([FeedbackGraph.of_matrix(_matrix(rows, k))])
+    builder = _Builder(k, sigma, directed, loops, read["edge_sd"], drawn.key, density or 0.0, attachments)
+    built = [builder.build(one, table=_MEANS + 1 + 2 * turn) for turn, one in enumerate(graphs_given)]
+    for turn, other in enumerate(built):
+        for arm in np.flatnonzero(other.own_sd != built[0].own_sd):
+            raise ValueError(
+                f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
+                "self-loops, or remove self_loops=False."
+            )
+    return mean, _observable(built)
 
 
-def graph_note(graph: Graph | None, levels: FloatArray) -> str | None:
-    """Return the line in which a run says which graph it plays; None for a built-in one, which its label names."""
-    if isinstance(graph, str) and graph in get_args(BuiltIn):
-        return None
-    return f"Feedback graph: {describe(np.isfinite(levels))}."
+@dataclass(frozen=True)
+class _Builder:
+    """Builds a feedback graph from the value of ``graph``. Its fields are the environment's other parameters."""
+
+    n_arms: int
+    sigma: Sigma
+    directed: bool
+    loops: bool
+    edge_sd: Sequence[float] | None
+    key: Key
+    density: float
+    attachments: int | None
+
+    def build(self, graph: Graph, table: int) -> FeedbackGraph:
+        """Return the graph; a random one is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
+        low, high = _interval(self.sigma, graph)
+        own = low if low == high else low * math.sqrt(high / low)  # the geometric mean; low may be 0 if they are equal
+        if graph == "random":
+            (played, seen), share = erdos_renyi(self.key, table, self.n_arms, self.density)
+            levels = low + (high - low) * share
+        else:
+            played, seen = self._edges(graph, table)
+            levels = np.full(played.size, low)
+        if self.edge_sd is not None:
+            levels = np.resize(np.array(self.edge_sd, dtype=np.float64), played.size)  # again for the reverse edges
+        if self.loops:
+            loopless = np.setdiff1d(np.arange(self.n_arms), played[played == seen])
+            played = np.concatenate([played, loopless])
+            seen = np.concatenate([seen, loopless])
+            levels = np.concatenate([levels, np.full(loopless.size, own)])
+        return FeedbackGraph.of_edges(self.n_arms, played, seen, levels)
+
+    def _edges(self, graph: Graph, table: int) -> Ends:
+        if graph == "barabasi_albert":
+            return barabasi_albert(self.key, table, self.n_arms, 3 if self.attachments is None else self.attachments)
+        if isinstance(graph, str):
+            return named_edges(graph, self.n_arms)
+        return listed_edges(graph, self.directed, self.n_arms)
 
 
-def named_arms(arm_names: Sequence[str] | None, n_arms: int) -> tuple[str, ...] | None:
-    """Return the names of the arms for `Problem`, checked against their number."""
-    if arm_names is None:
-        return None
-    if len(arm_names) != n_arms:
-        raise ValueError(f"arm_names has {len(arm_names)} names, but there are {n_arms} arms")
-    return tuple(arm_names)
+def _check_random(graphs: Sequence[Graph | None], density: float | None, attachments: int | None) -> None:
+    """Refuse a parameter of a random graph without that graph."""
+    if (density is not None) != ("random" in graphs):
+        raise ValueError(
+            f"graph='random' and density (the edge probability) need each other, got graph={graphs[0]!r:.80} and "
+            f"density={density}. Pass both or neither."
+        )
+    if attachments is not None and "barabasi_albert" not in graphs:
+        raise ValueError(f"attachments={attachments} needs graph='barabasi_albert'. Remove attachments.")
 
 
-def _listed_loops(graph: Graph | None) -> list[int]:
-    """Arms for which the graph itself has a self-loop: pairs [i, i], and the arm that reveals all."""
-    if graph is None or isinstance(graph, str):
-        return [0] if graph == "revealing" else []
-    return [group[0] for group in graph if len(set(group)) == 1]
+def graph_note(graph: Graph | None, problem: Problem, n_graphs: int, noise_factor: float = 1.0) -> str | None:
+    """Return the lines in which a run says which graph it plays, unless its label names it, and what is uncertain."""
+    union = problem.feedback_graph
+    assert union is not None  # these environments have one
+    size = describe_edges(union.n_arms, union.played, union.seen)
+    sentences = []
+    if n_graphs > 1:
+        sentences.append(f"{n_graphs} feedback graphs take turns. Their union: {size}.")
+    elif not (isinstance(graph, str) and graph in get_args(BuiltIn)):
+        sentences.append(f"Feedback graph: {size}.")
+    if problem.edge_probability < 1:
+        sentences.append(f"Edges fire with probability {problem.edge_probability:g}.")
+    if noise_factor != 1:
+        sentences.append(f"The true noise, for which the bound holds, is {noise_factor:g} times what agents are told.")
+    return " ".join(sentences) or None
 
 
 def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
@@ -128,17 +177,6 @@ def _rows(sigma: Sigma) -> Sequence[Sequence[Entry]] | None:
     if isinstance(sigma, int | float) or (len(sigma) and all(isinstance(level, int | float) for level in sigma)):
         return None
     return cast(Sequence[Sequence[Entry]], sigma)
-
-
-def _drawn(stream: Stream, density: float, low: float, high: float, n_arms: int) -> FloatArray:
-    """Noise levels (K, K) of a random graph: each arm sees itself, and each other one with probability ``density``."""
-    if not 0 <= density <= 1:
-        raise ValueError(f"density must lie in [0, 1], got {density:g}: it is the probability of each edge")
-    sees, share = (stream.uniforms(table, n_arms**2).reshape(n_arms, n_arms) for table in (_SEES, _LEVELS))
-    levels = np.where(sees < density, low + (high - low) * share, np.inf)
-    own = low if low == high else low * math.sqrt(high / low)  # the geometric mean; low may be 0 if they are equal
-    np.fill_diagonal(levels, own)
-    return levels
 
 
 def _n_arms(of_each: Sized | None, n_arms: int | None) -> int:
@@ -182,14 +220,17 @@ def _matrix(sigma: Sequence[Sequence[Entry]], n_arms: int) -> FloatArray:
     return matrix
 
 
-def _observable(matrix: FloatArray) -> FloatArray:
-    """The noise matrix, with a warning for each arm that no arm observes."""
-    for j in np.flatnonzero(~np.isfinite(matrix).any(axis=0)):
+def _observable(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
+    """Return the graphs, with a warning for each of the first arms that no arm observes in any of them."""
+    observed = np.zeros(graphs[0].n_arms, dtype=np.bool_)
+    for graph in graphs:
+        observed[graph.seen] = True
+    for j in np.flatnonzero(~observed)[:_MOST_WARNINGS]:
         warnings.warn(
             f"arm {j} is never observed: column {j} of sigma is infinite, so no agent can know whether it is the best",
             stacklevel=2,
         )
-    return matrix
+    return graphs
 
 
 def _level(entry: Entry, i: int, j: int) -> float:
@@ -204,29 +245,3 @@ def _level(entry: Entry, i: int, j: int) -> float:
     if not level >= 0:
         raise ValueError(f"sigma[{i}][{j}] = {level:g}: {wanted}")
     return level
-
-
-def _sees(graph: Graph | None, directed: bool, n_arms: int) -> BoolArray:
-    """Whether playing the row's arm shows the column's arm, (K, K)."""
-    sees = np.eye(n_arms, dtype=np.bool_)
-    arms = np.arange(n_arms)
-    if graph == "full":
-        sees[:] = True
-    elif graph == "cycle":
-        sees[arms, (arms + 1) % n_arms] = sees[arms, arms - 1] = True
-    elif graph in ("star", "revealing"):
-        sees[0] = True
-        sees[:, 0] |= graph == "star"
-    elif graph is not None and not isinstance(graph, str):
-        for group in graph:
-            for k in group:
-                if not 0 <= k < n_arms:
-                    raise ValueError(f"graph contains arm {k}, expected 0..{n_arms - 1}")
-            if directed and len(group) != 2:
-                raise ValueError(
-                    f"graph contains {list(group)}, but a directed graph needs pairs [i, j], where playing i observes j"
-                )
-            players = group[:1] if directed else group
-            for played in players:
-                sees[played, list(group)] = True
-    return sees

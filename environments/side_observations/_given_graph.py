@@ -6,6 +6,7 @@ import math
 import os
 from collections.abc import Collection, Mapping, Sequence, Sized
 from dataclasses import replace
+from itertools import chain
 from numbers import Real
 from typing import Any, Literal, get_args
 
@@ -20,16 +21,18 @@ from bandits.io.tables.matrices import names_file, read_cells, square_matrix
 
 __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
-MAX_ARMS = 10_000  # the environments hold K x K noise levels
+MAX_ARMS = 200_000  # a run stores every edge as text
+_MOST_ARMS_AS_MATRIX = 1000  # up to here a weighted graph is stored as a noise matrix, from which its cells' keys come
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
 
-BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random"]
+BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random", "barabasi_albert"]
 Names = tuple[str, ...] | None
+Levels = dict[tuple[int, int], float]
 
 
 def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS)) -> dict[str, Any]:
-    """Replace a file or frame for sigma by its matrix, and a graph by its edges, or with weights by its noise matrix.
+    """Replace a file or frame for sigma by its matrix, and a graph by its edges and their noise levels.
 
     The names of the nodes go to ``arm_names``, and ``means`` by name become a list in their order.
 
@@ -42,6 +45,10 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
             or self-loops is not given.
     """
     plain = dict(parameters)
+    if plain.get("graphs") is not None:
+        return _with_graphs(plain, meanings)
+    if plain.get("edge_sd") is not None:
+        _check_edge_sd(plain)
     if names_file(plain.get("means")):
         plain["means"] = read_values(plain["means"], "means")
     means = plain.get("means")
@@ -73,6 +80,48 @@ def resolve(parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_ME
     return plain
 
 
+def _with_graphs(parameters: dict[str, Any], meanings: Collection[str]) -> dict[str, Any]:
+    """Resolve each of ``graphs`` like ``graph``, on the nodes of the first one that has any."""
+    graphs = parameters.pop("graphs")
+    if not isinstance(graphs, list | tuple) or not graphs or any(isinstance(graph, Real | None) for graph in graphs):
+        raise ValueError(f"graphs must be a list of feedback graphs, such as ['cycle', 'star'], got {graphs!r:.80}")
+    for name in ("graph", "edge_sd"):
+        if parameters.get(name) is not None:
+            raise ValueError(f"graphs and {name} exclude each other. Remove one.")
+    if parameters.get("weights") not in (None, "ignore"):
+        raise ValueError(f"graphs have one noise level, sigma, got weights={parameters['weights']!r}. Use 'ignore'.")
+    shared = dict(parameters)
+    edges = []
+    directed = set()
+    for turn, graph in enumerate(graphs):
+        try:
+            one = resolve(shared | {"graph": graph}, [meaning for meaning in meanings if meaning == "ignore"])
+        except ValueError as error:
+            raise ValueError(f"graphs[{turn}]: {error}") from error
+        edges.append(one["graph"])
+        if not isinstance(one["graph"], str):
+            directed.add(bool(one.get("directed")))
+        shared |= {name: one[name] for name in ("means", "n_arms", "arm_names") if name in one}
+    if len(directed) > 1:
+        raise ValueError("some of graphs are directed, and some are not. Make all directed, as G.to_directed() does.")
+    if directed:
+        shared.pop("weights", None)
+    if any(directed):
+        shared["directed"] = True
+    return shared | {"graphs": edges}
+
+
+def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
+    """Refuse noise levels of edges unless the graph lists as many pairs of arms."""
+    graph = parameters.get("graph")
+    levels = parameters["edge_sd"]
+    listed = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
+    if not listed or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):
+        raise ValueError("edge_sd needs a list of pairs [i, j] of arms as graph, and no weights. Remove edge_sd.")
+    if isinstance(levels, Sized) and len(levels) != len(graph):
+        raise ValueError(f"edge_sd has {len(levels)} levels, expected one for each of the {len(graph)} edges of graph")
+
+
 def _noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
     """The matrix in a file or frame, an empty cell standing for infinity, and the names of the arms."""
     rows, header = square_matrix(read_cells(source, "sigma", arms.n))
@@ -95,6 +144,8 @@ def _noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[l
 
 def _is_plain(parameters: Mapping[str, Any], arms: Nodes, keyed: Mapping[str, Any] | None) -> bool:
     """Whether the graph is stored as it is: lists of arms by their positions, which are edges or cliques."""
+    if parameters.get("edge_sd") is not None:  # its levels are in the order of these pairs
+        return True
     names = parameters.get("arm_names")
     if names is not None:
         numbers_are_names = not all(isinstance(name, str) for name in names)
@@ -109,16 +160,17 @@ def _is_plain(parameters: Mapping[str, Any], arms: Nodes, keyed: Mapping[str, An
 def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
     """Whether these are lists of arms that cannot be a matrix: none names an arm twice, but for a self-loop [i, i]."""
     rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
-    if not isinstance(rows, list | tuple) or not all(isinstance(row, Collection) for row in rows):
+    if not isinstance(rows, list | tuple) or not all(issubclass(kind, Collection) for kind in set(map(type, rows))):
         return False
-    if not all(_is_whole(arm) for row in rows for arm in row):
+    arms = list(chain.from_iterable(rows))
+    if set(map(type, arms)) != {int} and not all(map(_is_whole, arms)):  # the first test is for speed
         return False
-    if [len(row) for row in rows] == [n_arms] * n_arms:
+    if len(rows) == n_arms and all(len(row) == n_arms for row in rows):
         pairs = [list(row) for row in rows]
         return pairs == [[0, 1], [1, 0]] or (directed and pairs == [[1, 0], [0, 1]])
     large = [row for row in rows if len(row) > 2]
-    if not large and len({arm for row in rows for arm in row}) == n_arms:
-        return all(0 <= arm < n_arms for row in rows for arm in row)  # else all nodes are there, under other numbers
+    if not large and len(set(arms)) == n_arms:
+        return set(arms) == set(range(n_arms))  # else all nodes are there, under other numbers
     return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
 
 
@@ -127,7 +179,7 @@ def _is_whole(value: Any) -> bool:
 
 
 def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[str]) -> dict[str, Any]:
-    """The parameters with the graph as sorted pairs, or as a noise matrix if its weights count."""
+    """The parameters with the graph as sorted pairs, and with their noise levels if its weights count."""
     directed = _is_directed(graph, parameters.get("directed"))
     edges = graph.edges()
     if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once
@@ -142,9 +194,7 @@ def _with_graph(parameters: dict[str, Any], graph: Graph, meanings: Collection[s
     weights = parameters.pop("weights", None)
     _check_meaning(graph, weights, meanings)
     if weights in ("sigma", "precision"):
-        own = math.inf if self_loops is False else parameters.get("sigma", 1.0)
-        kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
-        return kept | {"sigma": _levels(graph, edges, directed, weights, own)}
+        return _with_levels(parameters, graph.n, _levels(graph, edges, directed, weights), directed)
     pairs = {(i, j) for i, j, _ in edges if i != j or self_loops is False}
     if directed:
         parameters = parameters | {"directed": True}
@@ -179,13 +229,26 @@ def _check_meaning(graph: Graph, weights: Any, meanings: Collection[str]) -> Non
             )
 
 
-def _levels(
-    graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str, own: Any
-) -> list[list[float]]:
-    """The noise matrix of a weighted graph; an arm without a self-loop observes itself at the level ``own``."""
+def _with_levels(parameters: dict[str, Any], n_arms: int, found: Levels, directed: bool) -> dict[str, Any]:
+    """The parameters with a weighted graph as a noise matrix, or as pairs with ``edge_sd`` if it is large."""
+    own = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
     if not isinstance(own, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
-    found: dict[tuple[int, int], float] = {}
+    if n_arms > _MOST_ARMS_AS_MATRIX:
+        pairs = sorted((i, j) for i, j in found if directed or i <= j)
+        edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [found[pair] for pair in pairs]}
+        return parameters | edges | {"directed": directed}
+    levels = np.full((n_arms, n_arms), math.inf)
+    np.fill_diagonal(levels, float(own))
+    for pair, level in found.items():
+        levels[pair] = level
+    kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
+    return kept | {"sigma": levels.tolist()}
+
+
+def _levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str) -> Levels:
+    """The noise level of each directed edge of a weighted graph."""
+    found: Levels = {}
     for i, j, weight in edges:
         level = weight if weights == "sigma" else _level_of_precision(weight)
         pairs = [(i, j)] if directed else [(i, j), (j, i)]
@@ -195,12 +258,7 @@ def _levels(
                     f"the edge {graph.edge_name(i, j)} of the graph has two weights. Keep one, or pass directed=True "
                     "for a list of directed edges."
                 )
-    levels = np.full((graph.n, graph.n), math.inf)
-    np.fill_diagonal(levels, float(own))
-    for pair, level in found.items():
-        levels[pair] = level
-    rows: list[list[float]] = levels.tolist()
-    return rows
+    return found
 
 
 def _level_of_precision(precision: float) -> float:

@@ -11,7 +11,8 @@ With gaps D and the best mean m, every consistent policy has ``liminf regret(T) 
 
     C = min  sum_i D[i] c[i]    subject to    sum of c[i] over the i that observe j >= 1 / kl(means[j], m)
 
-for every suboptimal arm j. It is the Graves-Lai constant if the best arm is unique and observes itself.
+for every suboptimal arm j. It is the Graves-Lai constant if the best arm is unique and observes itself. An edge that
+fires with probability p counts p times in the sum; where graphs take turns, c has an entry for each arm in each graph.
 
 Provenance: the setting and the bound are from memory of [1] and [2], not checked against their texts.
 
@@ -23,6 +24,7 @@ References:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from functools import cached_property
 from typing import Any, Literal
 
 import numpy as np
@@ -30,13 +32,13 @@ import numpy as np
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import BoolArray, Bound, Feedback, FloatArray, IntArray
 from bandits.registry import register_environment
-from bandits.theory.information_lp import gaps, lower_bound
+from bandits.theory.information_lp import gaps, graph_bound
 
-from .._base import BaseEnvironment
 from ..stochastic.bernoulli import bernoulli_lai_robbins, probabilities
-from ._feedback_graph import Graph, graph_note, instance, named_arms, resolve
+from ._feedback_graph import Graph, graph_note, instance, resolve
+from ._graph_bandit import GraphBandit
 
 __all__ = ["BernoulliSideObservations"]
 
@@ -52,7 +54,7 @@ def reveal(
 
 
 @register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
-class BernoulliSideObservations(BaseEnvironment):
+class BernoulliSideObservations(GraphBandit):
     """Bernoulli bandit on a feedback graph: an arm also reveals the rewards of its out-neighbours.
 
     Args:
@@ -67,13 +69,18 @@ class BernoulliSideObservations(BaseEnvironment):
             true, but it must be given for an adjacency matrix in which only some arms have one.
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
+        attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
+            know it, and find out which edges fired after they have played. Self-loops always fire.
+        graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
+            round by round. Agents know the graph of a round before they play.
     """
 
     examples = (
         {"means": [0.5, 0.7, 0.4, 0.3], "graph": [[0, 1], [2, 3]]},
         {"means": [0.2, 0.7, 0.5], "graph": "revealing", "self_loops": False},
     )
-    later_parameters = ("arm_names",)
+    later_parameters = ("arm_names", "attachments", "edge_probability", "graphs")
     naming_parameters = ("arm_names",)
 
     @staticmethod
@@ -85,7 +92,7 @@ class BernoulliSideObservations(BaseEnvironment):
         self,
         streams: Streams,
         *,
-        graph: Graph,
+        graph: Graph | None = None,
         means: Sequence[float] | None = None,
         directed: bool = False,
         n_arms: int | None = None,
@@ -94,37 +101,34 @@ class BernoulliSideObservations(BaseEnvironment):
         self_loops: bool | None = None,
         weights: Literal["ignore"] | None = None,
         arm_names: Sequence[str] | None = None,
+        attachments: int | None = None,
+        edge_probability: float = 1.0,
+        graphs: Sequence[Graph] | None = None,
     ) -> None:
-        self.means, levels = instance(means, 0.5, graph, directed, n_arms, density, draw, self_loops, weights)
-        probabilities(self.means[:, None])
-        self.sees = np.isfinite(levels)
-        self._seen_by = np.ascontiguousarray(self.sees.T)
-        self._gaps = self.means.max() - self.means
-        self._stream = streams.reward
-        self._lanes = np.arange(streams.size)
-        self._observations = empty((self.means.size, streams.size))
-        self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
-        self.note = graph_note(graph, levels)
-        self.problem = Problem(
-            n_arms=self.means.size,
-            arm_names=named_arms(arm_names, self.means.size),
-            reward_range=(0.0, 1.0),
-            observation_sd=levels,
-        )
+        if graph is None and graphs is None:
+            raise ValueError("needs the parameter 'graph', such as graph='cycle'")
+        given = means, 0.5, graph, directed, n_arms, density, draw, self_loops, weights
+        mean, built = instance(*given, graphs=graphs, attachments=attachments)
+        probabilities(mean[:, None])
+        super().__init__(streams, mean, built, edge_probability, arm_names, noise_factor=None)
+        self.note = graph_note(graph, self.problem, len(built))
+        if self.draws_all_arms:
+            self._seen_by = np.ascontiguousarray(self.sees.T)
+            self._stream = streams.reward
+            self._lanes = np.arange(streams.size)
+            self._observations = empty((mean.size, streams.size))
+
+    @cached_property
+    def sees(self) -> BoolArray:
+        """The adjacency matrix (K, K), made on demand; of a graph that changes, that of the first round."""
+        return np.isfinite(self.graphs[0].matrix())
 
     def step(self, t: int, action: IntArray) -> Feedback:
+        if not self.draws_all_arms:
+            return super().step(t, action)
         seen = self._observations
         reveal(self.means, self._seen_by, action, self._stream.uniforms(t, self.means.size), seen)
         return Feedback(seen[action, self._lanes], self._gaps[action], seen)
-
-    def best_action(self, t: int) -> IntArray:
-        """For the oracle: arm with the largest mean, the lowest of equals, shape (B,)."""
-        return self._best
-
-    def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap of each replication's arm, the best mean minus its own: (B,)."""
-        gap: FloatArray = self._gaps[action]
-        return gap
 
     def bound(self) -> Bound | None:
         """Lower bound on the asymptotic regret per log T of a consistent policy; None if an arm is never observed.
@@ -133,8 +137,12 @@ class BernoulliSideObservations(BaseEnvironment):
         """
         gap = gaps(self.means)
         sd = np.sqrt(gap * bernoulli_lai_robbins(self.means[:, None])[:, 0] / 2.0)
-        least = lower_bound(self.means, np.where(self.sees, sd, np.inf))
+        try:
+            least = graph_bound(self.means, [self._as_informative(graph, sd[graph.seen]) for graph in self.graphs])
+        except ValueError:  # the gaps span too many orders of magnitude
+            return None
         if not np.isfinite(least.value):
             return None
-        name = "Graves-Lai bound" if self.sees.diagonal()[gap == 0].all() else "relaxed Graves-Lai bound"
+        best_see_themselves = np.isfinite(self.graphs[0].own_sd[gap == 0]).all()
+        name = "Graves-Lai bound" if best_see_themselves else "relaxed Graves-Lai bound"
         return Bound(name, np.array([least.value]), allocation=np.where(gap > 0, least.allocation, np.nan))

@@ -10,8 +10,13 @@ and nothing about the other arms. The reward is the arm's own observation X[t, i
 An arm with an infinite ``sigma[i][i]`` has no self-loop. Playing it incurs regret as usual, but its reward is not
 observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
 
-All K normals of a round are drawn whichever arm is played. So agents that observe the same arm in the same round get
-the same z (common random numbers).
+z[t, j] does not depend on the arm played, so agents that observe the same arm in the same round get the same z (common
+random numbers). On a sparse graph, only those that are observed are drawn.
+
+Three options make the graph inexact, and the lower bound follows each. With ``noise_factor`` it is that of the true
+noise. An edge that fires with probability p carries p times its information. Where graphs take turns, a policy can wait
+for the one in which an arm shows most, so the linear program has a variable for each arm in each graph. Provenance:
+these three extensions of the bound are derived here.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -22,6 +27,7 @@ References:
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import cached_property
 
 import numpy as np
 
@@ -29,12 +35,12 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
-from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 from bandits.registry import register_environment
-from bandits.theory.information_lp import gaps, lower_bound
+from bandits.theory.information_lp import gaps, graph_bound
 
-from .._base import BaseEnvironment
-from ._feedback_graph import Graph, Sigma, Weights, graph_note, instance, named_arms, resolve
+from ._feedback_graph import Graph, Sigma, Weights, graph_note, instance, resolve
+from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
 
@@ -83,7 +89,7 @@ def play_round(
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
-class GaussianSideObservations(BaseEnvironment):
+class GaussianSideObservations(GraphBandit):
     """Gaussian bandit with side information: a feedback graph with a known noise level on each edge.
 
     Agents know the noise matrix, but not the means. If every arm observes itself, agents for Gaussian rewards work
@@ -104,10 +110,11 @@ class GaussianSideObservations(BaseEnvironment):
             arms are uniform on this interval, and each arm observes itself at the geometric mean of low and high.
         graph: Feedback graph: the arms that an arm observes besides itself. "standard" (none: bandit feedback), "full"
             (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe it),
-            "revealing" (arm 0 observes all) or "random" (each other arm with probability ``density``). Or lists of arms
-            that observe each other: pairs are the edges of an undirected graph, and disjoint lists are cliques. Or a
-            K x K adjacency matrix, whose row is the arm played. Or a networkx graph. Or a file: CSV, SNAP, KONECT,
-            GML, GraphML, GEXF, Pajek or Matrix Market. Nodes may have names or any numbers; the limit is 10,000.
+            "revealing" (arm 0 observes all), "random" (each other arm with probability ``density``) or
+            "barabasi_albert" (random, by preferential attachment). Or lists of arms that observe each other: pairs are
+            the edges of an undirected graph, and disjoint lists are cliques. Or a K x K adjacency matrix, whose row is
+            the arm played. Or a networkx graph. Or a file: CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek or Matrix
+            Market. Nodes may have names or any numbers; the limit is 200,000.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
@@ -117,6 +124,13 @@ class GaussianSideObservations(BaseEnvironment):
         weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
             (1 / variance) or "ignore". An arm without a self-loop of its own observes itself at the level ``sigma``.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
+        attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
+        edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
+            know it, and find out which edges fired after they have played. Self-loops always fire.
+        graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
+            round by round. Agents know the graph of a round before they play.
+        noise_factor: The true standard deviations as a multiple of ``sigma``. Agents are told only ``sigma``.
+        edge_sd: Noise level of each pair in ``graph``; a run stores a large weighted graph in this form.
     """
 
     examples = (
@@ -126,7 +140,16 @@ class GaussianSideObservations(BaseEnvironment):
         {"means": [0.4, 0.6, 0.5], "graph": [[0, 1], [1, 2], [2, 1]], "directed": True},
         {"graph": "random", "n_arms": 10, "density": 0.3, "sigma": [0.5, 2.0], "draw": 3},
     )
-    later_parameters = ("self_loops", "weights", "arm_names")
+    later_parameters = (
+        "self_loops",
+        "weights",
+        "arm_names",
+        "attachments",
+        "edge_probability",
+        "graphs",
+        "noise_factor",
+        "edge_sd",
+    )
     naming_parameters = ("arm_names",)
     resolve = staticmethod(resolve)
 
@@ -144,26 +167,31 @@ class GaussianSideObservations(BaseEnvironment):
         self_loops: bool | None = None,
         weights: Weights | None = None,
         arm_names: Sequence[str] | None = None,
+        attachments: int | None = None,
+        edge_probability: float = 1.0,
+        graphs: Sequence[Graph] | None = None,
+        noise_factor: float = 1.0,
+        edge_sd: Sequence[float] | None = None,
     ) -> None:
-        self.means, self.sigma = instance(means, sigma, graph, directed, n_arms, density, draw, self_loops, weights)
-        n_arms = self.means.size
-        self._gaps = self.means.max() - self.means
-        self._levels = np.ascontiguousarray(np.where(np.isfinite(self.sigma), self.sigma, -1.0).T)  # row: arm seen
-        self._key = streams.reward.key
-        self._noise = empty((2, streams.size))
-        self._observations = empty((n_arms, streams.size))
-        self._feedback = Feedback(empty(streams.size), empty(streams.size), self._observations)
-        self._best = np.full(streams.size, int(np.argmax(self.means)), dtype=np.int64)
-        own = np.ascontiguousarray(np.diag(self.sigma))
-        self.note = graph_note(graph, self.sigma)
-        self.problem = Problem(
-            n_arms=n_arms,
-            arm_names=named_arms(arm_names, n_arms),
-            noise_sd=own if np.isfinite(own).all() else None,
-            observation_sd=self.sigma.copy(),
-        )
+        given = means, sigma, graph, directed, n_arms, density, draw, self_loops, weights
+        mean, built = instance(*given, graphs=graphs, edge_sd=edge_sd, attachments=attachments)
+        super().__init__(streams, mean, built, edge_probability, arm_names, noise_factor)
+        self.note = graph_note(graph, self.problem, len(built), noise_factor)
+        if self.draws_all_arms:
+            levels = np.where(np.isfinite(self.sigma), noise_factor * self.sigma, -1.0)
+            self._levels = np.ascontiguousarray(levels.T)  # a row for each arm seen
+            self._noise = empty((2, streams.size))
+            self._observations = empty((mean.size, streams.size))
+            self._feedback = Feedback(empty(streams.size), empty(streams.size), self._observations)
+
+    @cached_property
+    def sigma(self) -> FloatArray:
+        """The stated noise matrix (K, K), made on demand; of a graph that changes, that of the first round."""
+        return self.graphs[0].matrix()
 
     def step(self, t: int, action: IntArray) -> Feedback:
+        if not self.draws_all_arms:
+            return super().step(t, action)
         out = self._feedback
         play_round(
             self._key,
@@ -179,23 +207,15 @@ class GaussianSideObservations(BaseEnvironment):
         )
         return out
 
-    def best_action(self, t: int) -> IntArray:
-        """For the oracle: arm with the largest mean, the lowest of equals, shape (B,)."""
-        return self._best
-
-    def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap of each replication's arm, the best mean minus its own: (B,)."""
-        gap: FloatArray = self._gaps[action]
-        return gap
-
     def bound(self) -> Bound | None:
-        """Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
+        """Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy, at the true noise.
 
         None if no policy is consistent, because an arm that may be the best is never observed. Also None if the noise
-        levels span more than a hundred orders of magnitude, which is too many for the linear program.
+        levels or gaps span too many orders of magnitude for the linear program.
         """
+        graphs = [self._as_informative(graph, self._noise_factor * graph.sd) for graph in self.graphs]
         try:
-            least = lower_bound(self.means, self.sigma, kind="graves_lai")
+            least = graph_bound(self.means, graphs, kind="graves_lai")
         except ValueError:
             return None
         if not np.isfinite(least.value):

@@ -173,7 +173,7 @@ REFUSED = {
     "three numbers": ({"graph": "random", "density": 0.5, "sigma": [1, 2, 3]}, "sigma is a list of 3 numbers"),
     "matrix and random": ({"graph": "random", "density": 0.5, "sigma": SIGMA}, "already defines the feedback graph"),
     "no arms": ({"means": None, "graph": "full"}, "Pass means, or n_arms"),
-    "0 arms": ({"means": None, "graph": "full", "n_arms": 0}, "n_arms must be a whole number from 1 to 10,000, got 0"),
+    "0 arms": ({"means": None, "graph": "full", "n_arms": 0}, "n_arms must be a whole number from 1 to 200,000, got 0"),
 }
 
 

@@ -108,7 +108,7 @@ def test_a_run_says_which_graph_it_plays_and_its_figure_names_the_arms():
         ({"graph": nx.path_graph(3), "means": {1: 0, 2: 0, 3: 0}}, "means lacks '0'"),
         ({"graph": [(0, 1), (1, 2), (2, 4)], "means": [0.1] * 4}, r"contains arm 4, expected 0\.\.3"),
         ({"graph": "cycle", "n_arms": 3, "arm_names": ["a", "b"]}, "arm_names has 2 names, but there are 3 arms"),
-        ({"graph": nx.empty_graph(10_001)}, "the limit is 10,000 arms"),
+        ({"graph": "cycle", "n_arms": 200_001}, "the limit is 200,000 arms"),
     ],
 )
 def test_names_that_do_not_fit_get_one_line(parameters, message):

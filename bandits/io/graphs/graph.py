@@ -174,7 +174,12 @@ def names_of(labels: Sequence[str]) -> tuple[str, ...] | None:
 
 def describe(links: BoolArray) -> str:
     """Say which graph an adjacency matrix (n, n) is, without its self-loops: "34 nodes, 78 edges, undirected"."""
-    arcs = int(np.count_nonzero(links) - np.count_nonzero(links.diagonal()))
-    if np.array_equal(links, links.T):
-        return f"{count(len(links), 'node')}, {count(arcs // 2, 'edge')}, undirected"
-    return f"{count(len(links), 'node')}, {count(arcs, 'edge')}, directed"
+    return describe_edges(len(links), *np.nonzero(links))
+
+
+def describe_edges(n_nodes: int, source: IntArray, target: IntArray) -> str:
+    """Like `describe`, for the different directed edges of a graph, sorted by source and then by target."""
+    arcs = int(np.count_nonzero(source != target))
+    if np.array_equal(source * n_nodes + target, np.sort(target * n_nodes + source)):
+        return f"{count(n_nodes, 'node')}, {count(arcs // 2, 'edge')}, undirected"
+    return f"{count(n_nodes, 'node')}, {count(arcs, 'edge')}, directed"
