@@ -54,14 +54,17 @@ class Source(NamedTuple):
 
     Attributes:
         column: Name of the column.
-        kind: A number, an entry of a list or of a text's embedding, the indicator of a word, or the sine or cosine of
-            a part of a time.
-        key: The index of the entry, the word, or 0 for the sine and 1 for the cosine.
+        kind: A number, an entry of a list or of a text's embedding, the indicator of a word, of a bucket of hashed
+            words or of a missing number, or the sine or cosine of a part of a time.
+        key: The index of the entry or bucket, the word, or 0 for the sine and 1 for the cosine.
     """
 
     column: str
-    kind: Literal["number", "list", "text", "word", "hour", "weekday", "month"] = "number"
+    kind: Literal["number", "list", "text", "word", "bucket", "missing", "hour", "weekday", "month"] = "number"
     key: int | str = 0
+
+
+INDICATORS = ("word", "bucket", "missing")  # kinds of `Source` whose features are 0 or 1
 
 
 @dataclass(frozen=True, eq=False)
@@ -73,9 +76,10 @@ class Preparation:
         mean, sd, low, high: Mean, standard deviation, minimum and maximum of their values in the table, each (n,). A
             feature that is not scaled has 0 and 1 as the first two; the entries of a text's embedding share one ``sd``.
         intercept: Whether the constant follows.
-        lengths: The length of the lists, for each column that holds lists or embedded texts.
+        lengths: For each column of lists or embedded texts their length, and for a hashed one the number of buckets.
         encoder: Name of the model that embeds texts; None if there are none.
         probe: Its embedding of some fixed texts, by which another model of that name is noticed.
+        fills: The value that is imputed for a missing number, by column: the mean of the table's numbers.
     """
 
     sources: tuple[Source, ...]
@@ -87,6 +91,7 @@ class Preparation:
     lengths: dict[str, int]
     encoder: str | None = None
     probe: Sequence[float] = ()
+    fills: dict[str, float] = field(default_factory=dict)
 
     def __call__(self) -> Preparation:
         """Serve as `Problem.preparation`."""
@@ -99,7 +104,9 @@ class Preparation:
             names = ", ".join(dict.fromkeys(source.column for source in self.sources))
             raise UnsupportedProblem(f"no feature comes from a column '{name}': use one of {names:.200}")
         kind = self.sources[at[0]].kind
-        if kind not in ("number", "list", "text", "word"):
+        if kind == "bucket":
+            raise UnsupportedProblem(f"column '{name}' is hashed, which cannot be undone: merge its rare categories")
+        if kind not in ("number", "missing", "list", "text", "word"):
             raise UnsupportedProblem(
                 f"column '{name}' holds times, which cannot be recovered: add the hour as a column"
             )
@@ -109,7 +116,12 @@ class Preparation:
             return np.where(values.max(axis=0) > 0.5, words[values.argmax(axis=0)], "")
         digits = Decimal(max(-self.low[at].min(), self.high[at].max())).adjusted() + 1
         values = values.round(max(0, 13 - digits))  # 54, not 54.00000000000001
-        return values[0] if kind == "number" else values
+        if kind in ("list", "text"):
+            return values
+        numbers = values[0] if kind == "number" else self.fills[name]  # else all numbers of the column are the same
+        if self.sources[at[-1]].kind == "missing":
+            return np.where(values[-1] > 0.5, np.nan, numbers)
+        return np.asarray(numbers)
 
 
 class GrowingArms:
@@ -367,10 +379,11 @@ class Problem(Truth, Population, Rewards, Arms):
         """Return a column of the table as it was before standardisation, for contexts (d, B).
 
         Numbers, rounded to 13 digits, and words have the shape (B,). Of lists and of the embeddings of texts, the n
-        entries that vary have (n, B).
+        entries that vary have (n, B). A number that was missing is NaN.
 
         Raises:
-            UnsupportedProblem: The contexts are from no table, or not from this column, or it holds times.
+            UnsupportedProblem: The contexts are from no table, or not from this column, or it is hashed or holds
+                times.
         """
         if self.preparation is None:
             raise UnsupportedProblem(f"the contexts are from no table with a column '{name}': use them as they are")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from typing import Any, cast
 
@@ -14,12 +14,12 @@ from bandits.io.tables.table import Table
 from bandits.io.tables.times import clock
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
-from bandits.text.wording import count
+from bandits.text.wording import count, some
 
 from ._data import OUTCOME, PROPENSITY, snake_case
-from ._rows import preparation_of
+from ._rows import imputed, preparation_of
 
-__all__ = ["described", "standard_columns"]
+__all__ = ["described", "imputation_note", "standard_columns"]
 
 MOST_WORDS = 20  # of a column of words that becomes features
 YEAR = 360  # days
@@ -52,6 +52,14 @@ def described(
             else:
                 columns[what] = parts
     return columns, left_out
+
+
+def imputation_note(log: Table, used: Iterable[str]) -> str | None:
+    """Say which of the features have missing numbers; None if none has."""
+    columns = [name for name in used if name in log.frame.columns and is_number(log.frame[name])]
+    if with_gaps := [name for name in columns if log.frame[name].isna().any()]:
+        return f"Missing numbers are replaced by the mean, with an indicator: {some(with_gaps, 'and')}."
+    return None
 
 
 def standard_columns(columns: Sequence[FloatArray] | FloatArray) -> FloatArray:
@@ -110,7 +118,7 @@ def _as_numbers(log: Table, name: str, column: Any) -> dict[str, dict[Source, Fl
             for part, waves in parts.items()
         }
     if is_number(column):
-        return {name: {Source(name): log.numbers(name)}}
+        return {name: imputed(name, log.numbers(name, empty=np.nan))}
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
     if len(words) > MOST_WORDS + ("" in words):
@@ -136,7 +144,8 @@ def _reason_to_leave_out(log: Table, name: str, column: Any, reward: FloatArray)
     except ValueError as error:
         return str(error).partition("holds ")[2]
     if (times or is_number(column)) and (missing := int(column.isna().sum())):
-        return f"empty in {count(missing, 'row')}"
+        remedy = "" if times else ": name it with --features to impute its mean"
+        return f"empty in {count(missing, 'row')}{remedy}"
     if times:
         return None
     if not is_number(column):

@@ -143,11 +143,10 @@ def _groups(log: Table, name: str) -> Groups | None:
         return _time_groups(part, log.times(column).dt)
     column = log.frame[name]
     if is_number(column):
-        values = log.numbers(name)
-        if len(different := np.unique(values)) <= 4:
-            return Groups(np.searchsorted(different, values), [f"{value:g}" for value in different])
-        ends = np.unique(np.quantile(values, (0.25, 0.5, 0.75), method="lower"))
-        return Groups(np.searchsorted(ends, values, side="left"), ends=[f"{end:,.6g}" for end in ends])
+        values = log.numbers(name, empty=np.nan)
+        if np.isnan(values).any():
+            return _with_missing(values)
+        return _number_groups(values)
     try:
         codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
     except TypeError:  # lists
@@ -155,6 +154,23 @@ def _groups(log: Table, name: str) -> Groups | None:
     if not 1 < len(words) <= MOST_WORDS + 1:
         return None
     return Groups(codes, list(words))
+
+
+def _number_groups(values: FloatArray) -> Groups:
+    """A group for each of few values, or else quartiles."""
+    if len(different := np.unique(values)) <= 4:
+        return Groups(np.searchsorted(different, values), [f"{value:g}" for value in different])
+    ends = np.unique(np.quantile(values, (0.25, 0.5, 0.75), method="lower"))
+    return Groups(np.searchsorted(ends, values, side="left"), ends=[f"{end:,.6g}" for end in ends])
+
+
+def _with_missing(values: FloatArray) -> Groups:
+    """The groups of the numbers that are not NaN, and one more for the missing ones."""
+    known = ~np.isnan(values)
+    groups = _number_groups(values[known])
+    code = np.full(len(values), len(groups))
+    code[known] = groups.code
+    return Groups(code, [*map(groups.described, np.eye(len(groups), dtype=np.bool_)), "missing"])
 
 
 def _time_groups(part: str, times: Any) -> Groups:

@@ -155,7 +155,8 @@ def labelled(
         left_out = None
         if not names:
             categories = [*map(table.find, encoding.categories), *table.schema.categories]
-            names, left_out = without_identifiers(table, table.others(table.find(label)), keep=categories)
+            others = table.others(table.find(label))
+            names, left_out = without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
         classes, labels = _classes(table, label, names)
         contexts, preparation, encoded = prepared(table, names, encoding, intercept=intercept)
         note = " ".join(filter(None, (table.note, left_out, encoded))) or None

@@ -1,7 +1,9 @@
 """Feature preprocessing of a table: standardised numbers, one-hot categories and text embeddings.
 
 - Numbers, also those in lists, get mean 0 and standard deviation 1. Yes and no count as 1 and 0.
-- A category is an indicator, 0 or 1. Standardising would turn a rare one into a huge number.
+- A missing number becomes the mean of its column, and gets an indicator.
+- A category is an indicator, 0 or 1. Standardising would turn a rare one into a huge number. More than 1,000 categories
+  are hashed into 256 indicators.
 - An embedding is centred, and divided by one number so that its mean squared length is 1. It keeps its angles, and
   weighs as much as one column of numbers, whatever its dimension.
 
@@ -12,6 +14,7 @@ from __future__ import annotations
 
 import json
 import math
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -25,13 +28,14 @@ from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
 from bandits.io.tables.encoders import load
 from bandits.io.tables.files import is_file, read_table, with_digest
 from bandits.io.tables.frames import digest_of
+from bandits.io.tables.hashing import BUCKETS, bucket_of
 from bandits.io.tables.table import YES, Table, as_text, standardised
-from bandits.problem import Preparation, Source
+from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
 from bandits.text.wording import some
 
 from ._embeddings import embed, embeddings
-from ._rows import exact_moments, preparation_of
+from ._rows import exact_moments, imputed, preparation_of
 
 __all__ = ["NUMBERS", "Encoding", "Standardise", "assembled", "prepared", "with_embedding"]
 
@@ -97,7 +101,7 @@ def _parameters_hash(given: Mapping[str, Any]) -> str:
 def prepared(
     table: Table, names: Sequence[str], encoding: Encoding, *, intercept: bool = True
 ) -> tuple[FloatArray, Preparation, str | None]:
-    """Return the contexts (n, d) from these columns, how they were made, and a note on those that are no numbers."""
+    """Return the contexts (n, d) from these columns, how they were made, and a note on all but plain numbers."""
     for parameter in ("categories", "text"):
         if others := [name for name in getattr(encoding, parameter) if table.find(name) not in names]:
             raise BadParameter(
@@ -114,7 +118,11 @@ def prepared(
         at = {text: i for i, text in enumerate(different)}
         texts = {name: vectors[[at[text] for text in _words(table, name)]] for name in columns}
     named = {*map(table.find, encoding.categories), *table.schema.categories}
-    words = [name for name in names if name not in texts and (name in named or _holds_words(table, name))]
+    words = [
+        name
+        for name in names
+        if name not in texts and (name in named or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
+    ]
     if words:  # among categories, t and y may be two of them
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
     raw: list[tuple[Source, FloatArray]] = []
@@ -123,16 +131,30 @@ def prepared(
             raw += _indicators(table, name, name in named)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
+        elif is_lists(table.column(name)):
+            raw += ((Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T))
         else:
-            kind: Any = "list" if is_lists(table.column(name)) else "number"
-            raw += ((Source(name, kind, i), column) for i, column in enumerate(_quantities(table, name).T))
+            raw += imputed(name, _quantities(table, name)).items()
     contexts, preparation = assembled(table.name, raw, encoding.standardise, intercept=intercept)
-    done = (("one-hot", words), ("embedded", list(texts)))
-    note = "; ".join(f"{how}: {some(columns, 'and')}" for how, columns in done if columns)
+    note = _treatments(names, [source for source, _ in raw])
     preparation = replace(preparation, encoder=encoding.encoder, probe=probe.ravel().tolist())
     if not note:
         return contexts, preparation, None
     return contexts, preparation, f"{contexts.shape[1]} features; {note}."
+
+
+def _treatments(names: Sequence[str], sources: Sequence[Source]) -> str:
+    """Say which columns were encoded, imputed or left out."""
+    kinds = {
+        "word": "one-hot",
+        "bucket": f"hashed into {BUCKETS} indicators",
+        "text": "embedded",
+        "missing": "missing numbers replaced by the mean, with an indicator",
+    }
+    done = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
+    used = {source.column for source in sources}
+    done["left out, with every number missing"] = [name for name in names if name not in used]
+    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in done.items() if columns)
 
 
 def assembled(
@@ -154,7 +176,7 @@ def assembled(
     for i, source in enumerate(table.sources):
         column = varying[source]
         binary = standardise == "non_binary" and ((column == 0) | (column == 1)).all()
-        if source.kind == "word" or standardise == "none" or binary:
+        if source.kind in INDICATORS or standardise == "none" or binary:
             mean[i] = 0.0
             sd[i] = 1.0
             contexts[:, i] = column
@@ -167,12 +189,14 @@ def assembled(
 
 
 def _quantities(table: Table, name: str) -> FloatArray:
-    """Read a column as `Table.vectors`. A word among numbers may be a mistake, or a category, as in 1, 2, 3, more."""
+    """Read a column of numbers, with NaN for missing ones. A lone word among them may be a mistake, or a category."""
+    column = table.column(name)
+    if is_words(column) and all(map(is_missing, column.unique())):
+        return np.full(len(column), np.nan)
     try:
-        return table.vectors(name)
+        return table.numbers(name, empty=np.nan)
     except BadParameter as error:
-        column = table.column(name)
-        if not is_lists(column) and is_words(column) and column.nunique() <= _FEW:
+        if is_words(column) and column.nunique() <= _FEW:
             raise BadParameter(f"{error}. If it holds categories, name it in categories") from error
         raise
 
@@ -199,6 +223,17 @@ def _holds_words(table: Table, name: str) -> bool:
     return 2 * sum(numbers_in([cell]) is None for cell in filled) > len(filled)
 
 
+def _mixes_numbers_and_words(table: Table, name: str) -> bool:
+    """Whether a column has few values, as 1, 2, 3 and "more", and every word among them repeats, unlike a mistake."""
+    if is_lists(column := table.column(name)) or not is_words(column):
+        return False
+    rows = Counter(word for word in _words(table, name) if not is_missing(word))
+    if len(rows) > _FEW:
+        return False
+    words = [word for word in rows if numbers_in([word]) is None]
+    return 0 < len(words) < len(rows) and all(rows[word] > 1 for word in words)
+
+
 def _merges_words(table: Table, name: str) -> bool:
     """Whether different words would get the same number if they were read as yes and no."""
     if is_lists(column := table.column(name)) or not is_words(column):
@@ -207,17 +242,17 @@ def _merges_words(table: Table, name: str) -> bool:
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
-def _are_categories(words: Sequence[str]) -> bool:
-    """Whether the words of a column repeat as categories do, unlike identifiers and free text."""
+def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
+    """Whether the words of a column repeat as at ``most`` so many categories do, unlike identifiers and free text."""
     different = set(words)
     if len(different) <= _FEW:
         return len(different) < len(words)
     sentences = sum(len(word.split()) for word in different) >= _SENTENCE * len(different)
-    return not sentences and len(different) <= min(MOST_CHOICES, len(words) / _ROWS_EACH)
+    return not sentences and len(different) <= min(most, len(words) / _ROWS_EACH)
 
 
 def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
-    """The one-hot encoding of a column, which was ``named`` as categories or must look like them."""
+    """The one-hot or hashed encoding of a column, which was ``named`` as categories or must look like them."""
     words = _words(table, name)
     at = {word: i for i, word in enumerate(sorted(set(words)))}
     where = f"{table.name}: column '{name}'"
@@ -228,9 +263,8 @@ def _indicators(table: Table, name: str, named: bool) -> Iterator[tuple[Source, 
             "it in text; if categories, name it in categories"
         )
     if len(at) > MOST_CHOICES:
-        raise BadParameter(
-            f"{where} has {len(at):,} categories, expected at most {MOST_CHOICES:,}: merge the rare ones"
-        )
+        buckets = np.array([bucket_of(word, BUCKETS) for word in words])
+        return ((Source(name, "bucket", i), (buckets == i).astype(np.float64)) for i in range(BUCKETS))
     codes = np.array([at[word] for word in words])
     return ((Source(name, "word", word), (codes == i).astype(np.float64)) for word, i in at.items())
 
@@ -247,7 +281,7 @@ def _text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> lis
     words = [name for name in names if name not in named and _holds_words(table, name)]
     if len(words) == 1:
         return words
-    free = [name for name in words if not _are_categories(_words(table, name))]
+    free = [name for name in words if not _are_categories(_words(table, name), MOST_CHOICES)]
     if len(free) == 1:
         return free
     if not words:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 import numpy as np
 
 from bandits.errors import BadParameter
+from bandits.io.tables.hashing import BUCKETS
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation, Source
@@ -17,7 +18,7 @@ from bandits.protocol import Context, FloatArray, IntArray
 from .._base import FromTable
 from ._row_order import RowOrder
 
-__all__ = ["DrawnRows", "context_of", "show_rows"]
+__all__ = ["DrawnRows", "context_of", "imputed", "show_rows"]
 
 
 @kernel
@@ -56,15 +57,36 @@ def preparation_of(
     sources = []
     figures = []
     lengths = Counter[str]()
+    fills: dict[str, float] = {}
+    numbers: dict[str, FloatArray] = {}
     for source, column in columns:
         if source.kind in ("list", "text"):
             lengths[source.column] = max(lengths[source.column], int(source.key) + 1)
         mean, sd = moments(column)
+        if source.kind == "bucket":
+            lengths[source.column] = BUCKETS
+        elif source.kind == "number":
+            numbers[source.column] = column
+            fills[source.column] = mean
+        elif source.kind == "missing":  # the very number that was `imputed`, from which the mean may differ by rounding
+            fills[source.column] = float(numbers[source.column][column.argmax()])
         if sd > 0 and keeps(column):
             sources.append(source)
             figures.append((mean, sd, column.min(), column.max()))
     means, sds, low, high = np.array(figures).T
-    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths))
+    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills)
+
+
+def imputed(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
+    """Mean imputation of a column (n,) whose missing numbers are NaN, followed by their indicator if it has any."""
+    missing = np.isnan(numbers)
+    if not missing.any():
+        return {Source(name): numbers}
+    if missing.all():
+        return {}
+    known = numbers[~missing]
+    mean = np.clip(math.fsum(known.tolist()) / len(known), known.min(), known.max())  # equal numbers stay equal
+    return {Source(name): np.where(missing, mean, numbers), Source(name, "missing"): missing.astype(np.float64)}
 
 
 class DrawnRows(FromTable):

@@ -48,8 +48,9 @@ class Classification(DrawnRows):
             cell: a file that has changed since is refused.
         intercept: Add a feature that is always 1.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
-        features: Columns with the context; by default all but the label, row numbers and numeric identifiers. They hold
-            numbers, lists of numbers, words or text. Words are one-hot encoded, and their indicators stay 0 and 1.
+        features: Columns with the context; by default all but the label, row numbers and identifiers. They hold
+            numbers, lists of numbers, words or text. Words are one-hot encoded, or hashed if there are over 1,000. A
+            missing number becomes its column's mean, and gets an indicator. Indicators stay 0 and 1.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
             of texts to an array.

@@ -149,8 +149,7 @@ def test_a_run_goes_on_with_the_file_that_it_began_with(table, tmp_path):
 @pytest.mark.parametrize(
     ("content", "message"),
     [
-        ("petal,kind\n1,a\nnan,b\n", "column 'petal', row 2 is empty, expected a finite number"),
-        ("petal,kind\n1,a\n,b\n", "column 'petal', row 2 is empty, expected a finite number"),
+        ("petal,kind\n?,a\n?,b\n", "flowers.csv has no feature that varies"),
         ("petal,kind\n1,a\ninf,b\n", "column 'petal', row 2 is inf"),
         ("petal,kind\nred,a\nblue,b\n", "column 'petal' is not made of numbers"),
         ("petal,kind\n1,a\n2,\n", "column 'kind', row 2 is empty, expected a class"),

@@ -13,8 +13,10 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.cells import is_missing
 from ...io.tables.columns import SPACES
 from ...io.tables.encoders import PROBES, Encode, load, same_encoder
+from ...io.tables.hashing import bucket_of
 from ...io.tables.table import YES, as_text
 from ...problem import Preparation, Source
 from ...protocol import FloatArray
@@ -42,6 +44,7 @@ class Cells:
             for name, parts in self.columns.items()
             if name not in numbers
         ]
+        self._missing_at = {source.column: i for i, source in enumerate(table.sources) if source.kind == "missing"}
         positions = (self.columns[source.column][source] for source in table.sources)
         self._repeated = [(i, at) for i, at in enumerate(positions) if at != i]
         self._encode: Encode | None = None
@@ -52,11 +55,15 @@ class Cells:
         if self._numbers:
             block = _finite([cells[name] for name in self._numbers], (len(self._numbers), len(values)))
             if block is None:
-                block = np.array([_column(name, cells[name], None)[:, 0] for name in self._numbers])
+                block = np.array([self._imputed(name, cells[name], values, warn) for name in self._numbers])
             values[:, self._numbers_at] = block.T
         for name, kind, at in self._others:
             if kind == "word":
                 _mark_words(name, cells[name], at, values, warn)
+            elif kind == "bucket":
+                _mark_buckets(cells[name], self._table.lengths[name], at, values)
+            elif kind == "missing":  # the column's numbers were all the same, so its indicator is its only feature
+                self._imputed(name, cells[name], values, warn)
             elif kind in ("list", "text"):
                 lists = self._embedded(name, cells[name]) if kind == "text" else cells[name]
                 values[:, list(at.values())] = _column(name, lists, self._table.lengths[name])[:, list(map(int, at))]
@@ -67,6 +74,22 @@ class Cells:
         for i, same in self._repeated:  # a column that was named twice
             values[:, i] = values[:, same]
         return values
+
+    def _imputed(self, name: str, cells: Sequence[Any], values: FloatArray, warn: Warn) -> FloatArray:
+        """Return the numbers (n,) of a column with the table's mean for missing ones, and mark these in ``values``."""
+        fill = self._table.fills.get(name)
+        numbers = _finite(cells, (len(cells),))
+        if numbers is not None:
+            return numbers
+        if fill is None:
+            return _column(name, cells, None)[:, 0]
+        missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
+        numbers = _column(name, [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)], None)[:, 0]
+        if name in self._missing_at:
+            values[:, self._missing_at[name]] = missing
+        elif any(missing):
+            warn(f"missing {name}", f"column '{name}' has no number, and counts as the table's mean, {fill:g}")
+        return numbers
 
     def _embedded(self, name: str, cells: Sequence[Any]) -> Sequence[Any]:
         """The embedding of each text. A list of numbers is taken as one that the service has computed itself."""
@@ -100,6 +123,13 @@ def _mark_words(name: str, cells: Sequence[Any], at: Mapping[Any, int], values: 
             known = ", ".join(map(repr, at))
             warn(f"word {name}", f"column '{name}' is {_tidy(cells[row])!r:.80}, and counts as none of {known:.300}")
         else:
+            values[row, i] = 1.0
+
+
+def _mark_buckets(cells: Sequence[Any], n_buckets: int, at: Mapping[Any, int], values: FloatArray) -> None:
+    """Set the indicator of each row's hashed word; ``at`` has the position of each bucket that the table used."""
+    for row, cell in enumerate(cells):
+        if (i := at.get(bucket_of(_tidy(cell), n_buckets))) is not None:
             values[row, i] = 1.0
 
 

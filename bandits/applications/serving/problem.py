@@ -40,6 +40,7 @@ def described(problem: Problem) -> dict[str, Any]:
             "sources": [list(source) for source in table.sources],
             "intercept": table.intercept,
             "lengths": table.lengths,
+            "fills": table.fills,
         }
         if table.encoder is not None:
             facts["preparation"] |= {"encoder": table.encoder, "probe": list(table.probe)}
@@ -57,8 +58,17 @@ def problem_of(facts: Mapping[str, Any]) -> Problem:
     if (table := facts.get("preparation")) is not None:
         sources = tuple(Source(*source) for source in table["sources"])
         figures = {name: np.array(table[name], dtype=np.float64) for name in _FIGURES}
-        fields["preparation"] = Preparation(**table | figures | {"sources": sources})
+        preparation = Preparation(**table | figures | {"sources": sources})
+        if "fills" not in table:
+            preparation = dataclasses.replace(preparation, fills=_means_of_numbers(preparation))
+        fields["preparation"] = preparation
     return Problem(**fields)
+
+
+def _means_of_numbers(table: Preparation) -> dict[str, float]:
+    """The ``fills`` for a file of version 0.3.0, which has the mean only of columns that were standardised."""
+    figures = zip(table.sources, table.mean.tolist(), table.sd.tolist(), strict=True)
+    return {source.column: mean for source, mean, sd in figures if source.kind == "number" and (mean, sd) != (0, 1)}
 
 
 def _from_json(name: str, value: Any) -> Any:

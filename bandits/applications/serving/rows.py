@@ -14,7 +14,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.encoders import name_of, same_encoder
 from ...io.tables.frames import is_frame, pandas_frame
-from ...problem import Preparation
+from ...problem import INDICATORS, Preparation, Source
 from ...protocol import FloatArray, Problem
 from .cells import Cells
 from .observed import context_of
@@ -92,15 +92,24 @@ class Rows:
         if mine.encoder and theirs.encoder and not same_encoder(mine.probe, theirs.probe):
             raise BadParameter(f"{label} has another encoder than the policy: declare it with '{mine.encoder}'")
         at = {source: i for i, source in enumerate(theirs.sources)}
-        words = {source.column for source in at if source.kind == "word"}
-        if not all(source in at or (source.kind == "word" and source.column in words) for source in mine.sources):
+        encoded = {(source.column, source.kind) for source in at if source.kind in INDICATORS}
+        encoded |= {(source.column, "missing") for source in at if source.kind == "number"}
+        if not all(source in at or (source.column, source.kind) in encoded for source in mine.sources):
             self._warn(label, f"{label} has other features than the policy's table: they are taken by position")
             return np.asarray
         same = np.array_equal([mine.mean, mine.sd], [theirs.mean, theirs.sd])
         if same and (mine.sources, mine.intercept) == (theirs.sources, theirs.intercept):
             return np.asarray
-        own = np.array([at.get(source, -1) for source in mine.sources])  # a word that their table lacks is 0
-        return lambda x: _standardised(mine, np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)[own])
+        own = np.array([at.get(source, -1) for source in mine.sources])  # an indicator that their table lacks is 0
+        gaps = np.array([at.get(Source(source.column, "missing"), -1) for source in mine.sources])
+        gaps[[source.kind != "number" or source.column not in mine.fills for source in mine.sources]] = -1
+        fills = np.array([mine.fills.get(source.column, 0.0) for source in mine.sources])
+
+        def rescaled(x: FloatArray) -> FloatArray:
+            raw = np.append(x[: len(at)] * theirs.sd + theirs.mean, 0.0)
+            return _standardised(mine, np.where(raw[gaps] > 0.5, fills, raw[own]))
+
+        return rescaled
 
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
         """The cells by the policy's names of the columns; None for an array.

@@ -1,4 +1,4 @@
-"""Row numbers and numeric identifiers, which are no features: in a table sorted by class they give the label away.
+"""Row numbers and identifiers, which are no features: in a table sorted by class they give the label away.
 
 A column is left out only if its name and its values agree. If only one of them suggests an identifier, as for a year
 or a dose that counts the rows, it stays a feature, and a note says so.
@@ -14,6 +14,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...text.wording import some
+from .columns import is_lists, is_words
 from .layout import numbers_rows, phrase
 from .table import Table
 
@@ -28,13 +29,16 @@ ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|
 NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
 
 
-def without_identifiers(table: Table, names: Sequence[str], keep: Collection[str] = ()) -> tuple[list[str], str | None]:
+def without_identifiers(
+    table: Table, names: Sequence[str], keep: Collection[str] = (), *, words: bool = False
+) -> tuple[list[str], str | None]:
     """Choose the default features of a table.
 
     Args:
         table: The table.
         names: Its columns without another role.
         keep: Columns that the user gave a meaning, such as categories.
+        words: Also leave out identifiers that are words, such as A-1027. Not where they could be embedded as text.
 
     Returns:
         The columns that are no identifiers, and a note on those that were left out or are in doubt, or None.
@@ -43,7 +47,7 @@ def without_identifiers(table: Table, names: Sequence[str], keep: Collection[str
         BadParameter: All columns are identifiers.
     """
     candidates = [name for name in names if name not in keep]
-    identifiers = [name for name in candidates if is_identifier(table, name)]
+    identifiers = [name for name in candidates if is_identifier(table, name) or (words and _names_rows(table, name))]
     features = [name for name in names if name not in identifiers]
     if identifiers and not features:
         raise BadParameter(
@@ -85,6 +89,15 @@ def is_identifier(table: Table, name: str) -> bool:
     if ROW_NUMBER_NAME.fullmatch(words):
         return bool(column.is_unique)
     return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and numbers_rows(column)
+
+
+def _names_rows(table: Table, name: str) -> bool:
+    """Whether a column of words is called an id or a name, and most rows have a word of their own."""
+    column = table.frame[name]
+    called = phrase(name)
+    if not (ID_NAME.fullmatch(called) or called.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):
+        return False
+    return bool(column.nunique() > max(len(column) / 2, FEW_ROWS))
 
 
 def _may_be_identifier(table: Table, name: str) -> bool:

@@ -127,7 +127,7 @@ def test_prepared_rows_get_no_warning(data):
 @pytest.mark.parametrize(
     ("cells", "message"),
     [
-        ({"age": None}, "'age' of the context must be a finite number"),
+        ({"age": np.inf}, "'age' of the context must be a finite number"),
         ({"age": "1.250"}, "'age' of the context must be a finite number"),
         ({"text": [0.1] * 12}, "a list of 13"),
         ({"when": 20250101}, "must be a datetime"),
@@ -205,7 +205,7 @@ def test_many_rows_are_prepared_as_each_alone(kind):
     [
         ([{"age": 20}, {"years": 3}], r"contexts\[1\] has no column 'age'"),
         (pd.DataFrame({"years": [3], "one": [1]}), "contexts have no column 'age'"),
-        (pd.DataFrame({"age": [20, None]}), "must be a finite number, got"),
+        (pd.DataFrame({"age": [20, np.inf]}), "must be a finite number, got"),
         ([{"age": 20}, {"age": 1e12}], "beyond 1e"),
         ([[0.5, 1], [np.nan, 1]], "holds NaN"),
         ([0.5, 1], r"must have the shape \(2,\)"),
