@@ -15,6 +15,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -75,7 +76,7 @@ class _Bet:
 
 def check_propensities(
     shown: IntArray, propensity: FloatArray, features: Mapping[str, Sequence[FloatArray]], arms: Sequence[Any],
-    path: str, equal: bool,
+    path: str, equal: bool, changing_pool: bool = False,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Refuse propensities that the log contradicts, and say which visitors saw an arm too often or too rarely.
 
@@ -86,6 +87,7 @@ def check_propensities(
         arms: Names of the arms.
         path: Name of the log's file, for the message.
         equal: Whether the propensities are only said to be equal.
+        changing_pool: Whether arms were absent in some rows. Then an arm cannot be too rare, only too frequent.
     """
     if len(shown) > MOST_CHECKED:  # at random: sites may show arms in turn
         sample = np.sort(np.random.default_rng(0).choice(len(shown), MOST_CHECKED, replace=False))
@@ -95,8 +97,9 @@ def check_propensities(
     n_arms = len(arms)
     drawn = shown[sample]
     likely = propensity[sample]
-    bets = [_bet(None, np.zeros(len(sample), dtype=np.int64), drawn, likely, n_arms)]
-    bets += [_bet(name, _groups(part), drawn, likely, n_arms) for name in features for part in features[name]]
+    bet_on = partial(_bet, shown=drawn, propensity=likely, n_arms=n_arms, two_sided=not changing_pool)
+    bets = [bet_on(None, np.zeros(len(sample), dtype=np.int64))]
+    bets += [bet_on(name, _groups(part)) for name in features for part in features[name]]
     if max(bet.wealth for bet in bets) < math.log(LEAST_WEALTH * len(bets)):  # so is their mean
         return
     worst = bets[0]  # the bet on all visitors explains the most, so a feature is blamed only if it fails
@@ -140,8 +143,10 @@ def _groups(column: FloatArray) -> IntArray:
     return np.asarray(column > column.min(), dtype=np.int64)
 
 
-def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int) -> _Bet:
-    """Bet on every arm in every group, that it was shown too often and too rarely, with stakes of many sizes."""
+def _bet(
+    name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int, two_sided: bool = True
+) -> _Bet:
+    """Bet with many stakes on every arm in every group: that it was shown too often, or also too rarely."""
     size = np.bincount(group)
     code = group * n_arms + shown
     n_bets = len(size) * n_arms
@@ -155,7 +160,7 @@ def _bet(name: str | None, group: IntArray, shown: IntArray, propensity: FloatAr
         stake = 0.5**halving / (1 + slack)
         of_row = np.log1p(stake[code] * (weight - 1 - slack[code]))
         won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(-stake * (1 + slack)))
-    for halving in range(1, 6):
+    for halving in range(1, 6) if two_sided else ():
         stake = 0.5**halving / (most + slack)
         of_row = np.log1p(stake[code] * (1 - slack[code] - weight))
         won.append(np.bincount(code, of_row, n_bets) + (visitors - rows) * np.log1p(stake * (1 - slack)))

@@ -21,7 +21,7 @@ from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
-from ._click_features import described, standard_columns
+from ._click_features import described, imputation_note, standard_columns
 from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, propensities
 from ._click_rules import best_rule
 from ._click_values import arm_values, periods
@@ -146,6 +146,7 @@ def click_log(
     features: tuple[str, ...] | None,
     digest: str | None,
     decimal: str | None = None,
+    changing_pool: bool = False,
 ) -> ClickLog:
     """Read a log; the arguments are those of `Logged`."""
     if data == BUILT_IN:
@@ -167,10 +168,15 @@ def click_log(
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r}, expected at least two")
     rewards = log.numbers(reward, "rewards")
     likely = propensities(log, propensity, shown, arms)
+    is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
+    if changing_pool and is_keyword:
+        raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
     others = log.others(action, reward, propensity)
     columns, left_out = described(log, others, features, rewards)
+    if imputation := imputation_note(log, columns):
+        notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
-    check_propensities(shown, likely, columns, arms, data, equal)
+    check_propensities(shown, likely, columns, arms, data, equal, changing_pool)
     names = tuple(map(str, arms))
     period = periods(shown, rewards, likely, _times(log, others))
     if period is not None and likely.min() < 0.99 * (floor := min(FLOOR, 0.1 / len(arms))):
@@ -181,7 +187,6 @@ def click_log(
     contexts = None
     if columns:
         contexts = standard_columns([part for parts in columns.values() for part in parts])
-    is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     return ClickLog(
         name=data,
         features=contexts,

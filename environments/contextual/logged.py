@@ -34,6 +34,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -64,10 +65,12 @@ class Logged(FromTable):
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        changing_pool: Whether some arms were absent in some rows. Such a log is for `evaluate_policy`: it cannot be
+            replayed.
     """
 
     examples = ({"data": "news_like"},)
-    later_parameters = ("decimal",)
+    later_parameters = ("decimal", "changing_pool")
     regret_unknown = True
     note = (
         "logged: all replications replay one log. Intervals include its error, which more replications do not reduce."
@@ -84,9 +87,11 @@ class Logged(FromTable):
         features: Sequence[str] | None = None,
         digest: str | None = None,
         decimal: str | None = None,
+        changing_pool: bool = False,
     ) -> None:
         chosen = None if features is None else tuple(features)
-        log = click_log(data, action, reward, propensity, chosen, digest, decimal)
+        log = click_log(data, action, reward, propensity, chosen, digest, decimal, changing_pool)
+        self._changing_pool = changing_pool
         self._add_to_note(log.note)
         self._log = log
         self._replay = Replay(log, streams)
@@ -106,6 +111,13 @@ class Logged(FromTable):
             context=log.context,
             preparation=preparation,
         )
+
+    def begin(self, horizon: int) -> None:
+        """Refuse to replay a changing pool: an agent that chose an absent arm would skip the row, which biases it."""
+        if self._changing_pool:
+            raise BadParameter(
+                "a log with a changing pool cannot be replayed: keep the rows with all arms, or use evaluate_policy"
+            )
 
     def watch(self, agent: Any) -> None:
         """Record whether the agent ignores the context."""

@@ -32,6 +32,7 @@ def evaluate_policy(
     folds: int = 5,
     arms: Sequence[Any] | None = None,
     contexts: Any = None,
+    absent: Any = None,
     draws: int | None = None,
     level: float = 0.95,
     seed: int = 0,
@@ -58,6 +59,8 @@ def evaluate_policy(
         arms: Names in the log of the policy's arms 0..K-1. Default: the names that a `Policy` has from its table;
             else the log's in ascending order, if they are numbers or the log is an environment.
         contexts: For a `Policy` that takes arrays, its context in each row. Default: the rows, or ``obp``'s context.
+        absent: For a `Policy` on the log of a changing pool, its arms that were unavailable in each row, as for
+            `Policy.act_many`. For other policies, declare the log as ``environment("logged", changing_pool=True)``.
         draws: Simulated choices for each row, if a `Policy` has no exact probabilities. Default: 3 to 100, by the
             length of the log.
         level: Two-sided confidence level.
@@ -84,9 +87,11 @@ def evaluate_policy(
     check_whole("seed", seed, 0)
     options = {"action": action, "reward": reward, "propensity": propensity, "features": features, "decimal": decimal}
     parameters = declared(log, options)
+    if absent is not None:
+        parameters["changing_pool"] = True
     plain = read_log(parameters, numbered=isinstance(log, Spec))
     read = with_design(plain, parameters, Reading(columns or {}, goal="max"))  # which leaves the rewards as they are
-    target = target_of(policy, plain, arms, contexts, draws)
+    target = target_of(policy, plain, arms, contexts, draws, absent)
     result = _evaluated(target, read, model, folds, level, seed)
     if read.design is not None:
         for doubt in read.design.rows.doubts:

@@ -11,9 +11,10 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.alignment import aligned, index_of, is_default, is_reordering
 from ...io.tables.frames import is_frame, pandas_frame
-from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...simulation.specs import Spec
 from ...text.wording import count, one_line, shortened, some
+from ..serving.arms import absent_masks
 from ..serving.policy import Policy
 from .fixed_log import FixedLog
 
@@ -49,11 +50,18 @@ class Target:
         return table, others
 
 
-def target_of(policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None) -> Target:
+def target_of(
+    policy: Any, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None, absent: Any = None
+) -> Target:
     """The probabilities of a policy in any form that `evaluate_policy` takes."""
     n = len(log.rows)
     if isinstance(policy, Policy):
-        return _target_of_policy(policy, log, arms, contexts, draws)
+        return _target_of_policy(policy, log, arms, contexts, draws, absent)
+    if absent is not None:
+        raise BadParameter(
+            f"absent is for a Policy, got a {type(policy).__name__}: let it choose available arms only, and declare "
+            "the log as environment('logged', ..., changing_pool=True)"
+        )
     if contexts is not None or draws is not None:
         raise BadParameter(f"contexts and draws are for a Policy, got a {type(policy).__name__}: leave them out")
     if isinstance(policy, Spec):
@@ -150,7 +158,7 @@ def _target_of_choices(chosen: IntArray, different: list[Any], log: FixedLog, ar
 
 
 def _target_of_policy(
-    policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None
+    policy: Policy, log: FixedLog, arms: Sequence[Any] | None, contexts: Any, draws: int | None, absent: Any
 ) -> Target:
     """Compute or simulate the probabilities of a `Policy` in each row of the log."""
     problem = policy.problem
@@ -165,6 +173,13 @@ def _target_of_policy(
         got = len(contexts) if isinstance(contexts, Sized) else 1
         if got != n:
             raise BadParameter(f"contexts must have an entry for each of the log's {n:,} rows, got {got:,}")
+    masks = None
+    if absent is not None:
+        absent, moved = _in_log_order(absent, log, "absent")
+        remarks += moved
+        masks = absent_masks(absent, n, problem.n_arms)
+    if masks is not None:
+        _check_shown_arms_were_there(masks, names, log)
     if draws is None:
         draws = int(np.clip(ALL_DRAWS // n, *DRAWS))
     if policy.t:
@@ -177,7 +192,20 @@ def _target_of_policy(
             f"Its probabilities are from {count(draws, 'simulated choice')} for each row; the intervals include that "
             "noise, which more draws= reduce."
         )
-    return Target(names, policy.probabilities_many(contexts, draws=draws), remarks)
+    return Target(
+        names, policy.probabilities_many(contexts, absent=() if masks is None else masks, draws=draws), remarks
+    )
+
+
+def _check_shown_arms_were_there(absent: BoolArray, names: Sequence[Any], log: FixedLog) -> None:
+    """Refuse masks (n, K) of the policy's arms that call a logged arm absent: rows or arms are mixed up then."""
+    of_log, _ = Target(names, absent.astype(np.float64)).on(log.arms)
+    shown = log.feedback["action"]
+    if (wrong := np.flatnonzero(of_log[np.arange(len(shown)), shown])).size:
+        raise BadParameter(
+            f"absent has arm {log.arms[shown[wrong[0]]]!r} in row {wrong[0] + 1}, where the log shows it: give the "
+            "policy's numbers of the unavailable arms, in the order of the log's rows"
+        )
 
 
 def _contexts_for(policy: Policy, log: FixedLog) -> Any:

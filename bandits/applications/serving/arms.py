@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Iterable, Mapping
+from functools import partial
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, UnsupportedProblem
-from ...protocol import Problem
+from ...protocol import BoolArray, Problem
 from ...simulation.loop import MIN_LANES
+from .batches import each
 from .knowledge import is_array, is_plain, put, take
 
 
 class Absence:
-    """Sleeping arms: lets an agent choose without some arms.
+    """Sleeping arms: a twin of the agent that can leave out arms, and is asked in its place.
 
     Args:
         problem: The policy's problem.
@@ -28,32 +30,89 @@ class Absence:
 
     def __init__(self, problem: Problem, build: Callable[[Problem], Any]) -> None:
         self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
-        self._twin = build(dataclasses.replace(problem, absent=lambda t: self._away))
-        self.problem = dataclasses.replace(problem, absent=lambda t: self._away[:, :1])  # for any number of lanes
+        self.twin = build(dataclasses.replace(problem, absent=lambda t: self._away))
 
-    def mark(self, absent: Iterable[int]) -> NDArray[Any]:
-        """Let `problem` say that these arms are away, and return them.
+    def follow(self, agent: Any) -> None:
+        """Give the twin the agent's state, but not its switches, which say whether arms can be absent."""
+        put({path: value for path, value in take(agent).items() if _is_state(value)}, self.twin)
 
-        Raises:
-            BadParameter: ``absent`` names something that is no arm, or all arms.
-        """
-        listed = np.atleast_1d(np.array([*absent]))
-        n_arms = len(self._away)
-        if not {*listed.tolist()} <= {*range(n_arms)} or len({*listed.tolist()}) == n_arms:
-            raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {[*absent]}")
-        self._away[:] = False
-        self._away[listed] = True
-        return listed
+    def mark(self, absent: BoolArray) -> None:
+        """Let the twin leave out these arms, (K,)."""
+        self._away[:] = absent[:, None]
 
-    def choose(self, agent: Any, t: int, context: Any, absent: Iterable[int]) -> Any:
-        """Return the agent's choice in round t without these arms. A twin is asked, so the agent does not change."""
-        listed = self.mark(absent)
-        knowledge = take(agent).items()  # not its switches, which say whether arms can be away
-        put({path: value for path, value in knowledge if _is_state(value)}, self._twin)
-        action = self._twin.act(t, context)
-        if np.isin(action, listed).any():
-            raise BadParameter(f"absent leaves too few arms to fill a slate, got {[*absent]}")
+    def choose(self, agent: Any, t: int, context: Any, absent: BoolArray) -> Any:
+        """Return the agent's choice in round t without the absent arms, (K,). The agent does not change."""
+        self.mark(absent)
+        self.follow(agent)
+        action = self.twin.act(t, context)
+        if np.isin(action, listed := np.flatnonzero(absent)).any():
+            raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed.tolist()}")
         return action
+
+
+def absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
+    """Convert the absent arms of one request, as numbers or as K booleans, to a mask (K,); None if there are none.
+
+    Raises:
+        BadParameter: ``absent`` names something that is no arm, or all arms.
+    """
+    if not _is_list(absent):
+        raise BadParameter(f"absent must be a list of arms, such as [0, 3], got {absent!r:.80}")
+    listed = [*absent]
+    if not listed:
+        return None
+    booleans = [isinstance(arm, bool | np.bool_) for arm in listed]
+    mask = np.zeros(n_arms, dtype=np.bool_)
+    if all(booleans) and len(listed) == n_arms:
+        mask[:] = listed
+    elif not any(booleans) and all(isinstance(arm, int | np.integer) and 0 <= arm < n_arms for arm in listed):
+        mask[listed] = True
+    else:
+        mask[:] = True
+    if mask.all():
+        shown = [arm.item() if isinstance(arm, np.generic) else arm for arm in listed]
+        raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {shown!r:.80}")
+    return mask if mask.any() else None
+
+
+def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
+    """Convert the absent arms of n requests, one list for all or one for each, to (n, K); None if there are none."""
+    if hasattr(absent, "to_numpy"):
+        absent = absent.to_numpy()
+    is_mask = isinstance(absent, np.ndarray) and absent.dtype == np.bool_ and absent.shape == (n, n_arms)
+    if is_mask and not absent.all(axis=1).any():  # else the checks below name the row
+        return absent if absent.any() else None
+    if _is_list(absent):
+        absent = [*absent]
+    if not isinstance(absent, list) or not is_per_request(absent):
+        mask = absent_mask(absent, n_arms)
+        return None if mask is None else np.broadcast_to(mask, (n, n_arms))
+    if len(absent) != n:
+        raise BadParameter(f"absent must have a list of arms for each of {n:,} requests, got {len(absent):,}")
+    masks = np.zeros((n, n_arms), dtype=np.bool_)
+    for i, mask in enumerate(each("absent", partial(_mask_of_request, n_arms), absent)):
+        if mask is not None:
+            masks[i] = mask
+    return masks if masks.any() else None
+
+
+def is_per_request(absent: Any) -> bool:
+    """Whether a collection of absent arms has an entry for each request, and is not one list for all."""
+    return getattr(absent, "ndim", 1) > 1 or any(map(_is_list, absent))
+
+
+def _mask_of_request(n_arms: int, absent: Any) -> BoolArray | None:
+    """`absent_mask`, which also refuses K zeros and ones: they may be meant as a mask, or as the arms 0 and 1."""
+    if _is_list(absent):
+        absent = [*absent]
+        bits = (isinstance(arm, int | np.integer) and not isinstance(arm, bool) and arm in (0, 1) for arm in absent)
+        if len(absent) == n_arms and all(bits):
+            raise BadParameter("a mask must hold booleans, got 0 and 1: convert it with .astype(bool)")
+    return absent_mask(absent, n_arms)
+
+
+def _is_list(value: Any) -> bool:
+    return isinstance(value, Iterable) and not isinstance(value, str | Mapping) and getattr(value, "ndim", 1) > 0
 
 
 def with_more_arms(problem: Problem, n_arms: int) -> Problem:

@@ -14,7 +14,7 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.alignment import aligned
-from ...protocol import FloatArray, IntArray, Problem
+from ...protocol import BoolArray, FloatArray, IntArray, Problem
 from .observed import arms_of, check_reward, check_whole, context_of, observed, repeated, spent
 from .rows import Rows
 
@@ -32,10 +32,11 @@ class Choices(NamedTuple):
 
 @dataclass(frozen=True)
 class Requests:
-    """A batch of n requests, with their contexts: (n, d) or (n, d, K), or None."""
+    """A batch of n requests, with their contexts, (n, d) or (n, d, K), and their absent arms, (n, K), if any."""
 
     n: int
     contexts: FloatArray | None
+    absent: BoolArray | None = None
 
     def __len__(self) -> int:
         return self.n
@@ -45,6 +46,13 @@ class Requests:
         if self.contexts is None:
             return repeat(None, self.n)
         return map(repeated, self.contexts)
+
+    def absent_in(self, request: int) -> BoolArray | None:
+        """The absent arms of a request, (K,); None if it has none."""
+        if self.absent is None or not self.absent[request].any():
+            return None
+        mask: BoolArray = self.absent[request]
+        return mask
 
 
 class Outcomes(NamedTuple):

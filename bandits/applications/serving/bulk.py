@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
 
 from ...interfaces import SupportsBulkRequests, supports
-from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.consecutive_rounds import consecutive_rounds
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Problem
@@ -21,7 +22,7 @@ from .knowledge import take
 class Bulk:
     """Serves many requests with an agent that has ``for_requests`` and ``learn_all``.
 
-    Contexts have the requests as their first axis.
+    Contexts, and the masks (n, K) of absent arms, have the requests as their first axis.
     """
 
     def __init__(self, agent: Any, seed: int) -> None:
@@ -44,22 +45,22 @@ class Bulk:
         """Whether `learn` can take so many rounds, and gains by it."""
         return bool(self._agent.learns_all(n))
 
-    def choose(self, problem: Problem, first: int, contexts: FloatArray) -> IntArray:
+    def choose(self, problem: Problem, first: int, contexts: FloatArray, absent: BoolArray | None) -> IntArray:
         """The arms of the rounds from ``first`` on; the agent stays as it is."""
         arms = np.empty(len(contexts), dtype=np.int64)
         streams = consecutive_rounds(self._seed, self._agent.lanes_for(len(arms)))
-        wide = self._agent.for_requests(problem, streams)
-        for start, requests, context in _blocks(contexts, streams.size):
+        for wide, start, requests, context in self._blocks(problem, streams, contexts, absent):
             arms[requests] = wide.act(first + start, context)[: len(requests)]
         return arms
 
-    def probabilities(self, problem: Problem, t: int, contexts: FloatArray, draws: int) -> FloatArray:
+    def probabilities(
+        self, problem: Problem, t: int, contexts: FloatArray, absent: BoolArray | None, draws: int
+    ) -> FloatArray:
         """Return the probabilities (n, K) in round t, as `Chances.of_each` does; ``draws`` is 1 if they are exact."""
         found = np.zeros((len(contexts), problem.n_arms))
         name = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))
-        wide = self._agent.for_requests(problem, streams)
-        for start, requests, context in _blocks(contexts, streams.size, draws):
+        for wide, start, requests, context in self._blocks(problem, streams, contexts, absent, draws):
             streams.agent.move(ELSEWHERE + start)
             streams.ties.move(ELSEWHERE + start)
             arms = wide.act(t, context)
@@ -77,15 +78,26 @@ class Bulk:
                 for lane in range(1, MIN_LANES):
                     value[..., lane] = value[..., 0]
 
+    def _blocks(
+        self, problem: Problem, streams: Streams, contexts: FloatArray, absent: BoolArray | None, times: int = 1
+    ) -> Iterator[tuple[Any, int, IntArray, FloatArray]]:
+        """Lay the requests out as blocks of lanes, each request in ``times`` lanes.
+
+        Yields:
+            The agent for a block, the number of its first lane, the request of each lane, and their context.
+        """
+        away = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
+        if absent is not None:
+            problem = dataclasses.replace(problem, absent=lambda t: away)
+        wide = self._agent.for_requests(problem, streams)
+        total = len(contexts) * times
+        for start in range(0, total, streams.size):
+            requests = np.minimum(np.arange(start, start + streams.size), total - 1) // times  # the last fills up
+            if absent is not None:
+                away[:] = absent[requests].T
+            yield wide, start, requests[: total - start], np.moveaxis(contexts[requests], 0, -1).copy()
+
 
 def played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
     """The features (n, d) of the played arms, from (n, d) or (n, d, K)."""
     return contexts if contexts.ndim == 2 else contexts[np.arange(len(arms)), :, arms]
-
-
-def _blocks(contexts: FloatArray, size: int, times: int = 1) -> Iterator[tuple[int, IntArray, FloatArray]]:
-    """Blocks of lanes, with each request in so many: the first lane's number, their requests, and their context."""
-    total = len(contexts) * times
-    for start in range(0, total, size):
-        requests = np.minimum(np.arange(start, start + size), total - 1) // times  # the last one fills the block
-        yield start, requests[: total - start], contexts[requests].transpose(*range(1, contexts.ndim), 0).copy()

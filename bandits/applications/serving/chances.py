@@ -11,6 +11,7 @@ from ...numerics.philox import Key
 from ...numerics.streams import Streams
 from ...protocol import Abilities
 from ...simulation.state import is_deterministic, leaves
+from .arms import Absence
 from .batches import Requests
 
 ELSEWHERE = 2**31  # the first of the replications whose random numbers no simulation or policy uses
@@ -42,14 +43,24 @@ class Chances:
             draws = 1
         for i in range(draws):
             self._move(ELSEWHERE + skipped + i)
-            counts[self._agent.act(t, context)[..., 0]] += 1.0
+            arms = np.atleast_1d(self._agent.act(t, context)[..., 0])
+            counts[arms[arms >= 0]] += 1.0  # -1 is an empty position of a slate
         return np.asarray(counts / draws)
 
-    def of_each(self, t: int, requests: Requests, n_arms: int, draws: int) -> FloatArray:
-        """Probability of each arm for each request, (n, K); each request has draws of its own."""
-        if self.exact and requests.contexts is None:
+    def of_each(
+        self, t: int, requests: Requests, n_arms: int, draws: int, absence: Absence | None = None
+    ) -> FloatArray:
+        """Probability of each arm for each request, (n, K); each request has draws of its own.
+
+        If the requests have absent arms, the agent must be the twin of ``absence``.
+        """
+        if self.exact and requests.contexts is None and requests.absent is None:
             return np.tile(self.of(t, None, n_arms, draws), (len(requests), 1))
-        rows = [self.of(t, seen, n_arms, draws, i * draws) for i, seen in enumerate(requests)]
+        rows = []
+        for i, seen in enumerate(requests):
+            if absence is not None and requests.absent is not None:
+                absence.mark(requests.absent[i])
+            rows.append(self.of(t, seen, n_arms, draws, i * draws))
         return np.array(rows).reshape(-1, n_arms)
 
     def _move(self, first: int) -> None:

@@ -18,10 +18,24 @@ import numpy as np
 
 from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
+from ...registry import lookup
+from ...simulation.classes import former_versions
+from ...simulation.specs import Spec
 from ...simulation.state import Leaf, leaves
 
 FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
 FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
+FORMER_VERSIONS = {"linucb_auto": 1, "lin_ts_auto": 1}  # of the agents in files of 0.3.0, which did not save it
+
+
+def saved_agent(facts: Mapping[str, Any]) -> Spec:
+    """The agent of a policy's file, with the defaults and, if its class still plays it, the version of that time."""
+    name = facts["agent"]["name"]
+    declared = {"defaults": FORMER_DEFAULTS.get(name), **facts["agent"]}
+    version = facts.get("agent_version", FORMER_VERSIONS.get(name))
+    if version in former_versions(lookup("agent", name).target):
+        declared["version"] = version
+    return Spec.from_json("agent", declared)
 
 
 def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:

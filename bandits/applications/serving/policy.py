@@ -29,11 +29,11 @@ from ...protocol import Abilities, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from ...version import __version__
-from .arms import with_more_arms, with_room
+from .arms import absent_mask, absent_masks, is_per_request, with_more_arms, with_room
 from .batches import Choices, Contexts, Requests, by_index, contexts_of, logged_arms, outcomes_of, rounds_of
 from .chances import Chances
 from .file import read, write
-from .knowledge import FORMER_DEFAULTS, difference, is_array, is_plain, put, renamed, take
+from .knowledge import difference, is_array, is_plain, put, renamed, saved_agent, take
 from .observed import arms_of, budgets_of, check_reward, check_whole, observed, repeated, spent
 from .problem import check, check_training, described, of_known_noise, problem_of
 from .rows import Row, has_table_for, with_encoder
@@ -117,7 +117,7 @@ class Policy(ServedAgent):
         if arm is not None:
             self._check_learns_from_others(f"arm={arm}")
             arm = arms_of(self.problem, arm)
-        arm = self._choose(self._rows.context(context), arm, [*absent])
+        arm = self._choose(self._rows.context(context), arm, absent_mask(absent, self.problem.n_arms))
         return Choice(self.t, arm)
 
     def update(
@@ -137,26 +137,34 @@ class Policy(ServedAgent):
         check_reward(self.problem, reward)
         self._learn(t, reward, observed(self.problem, arm, observations), spent(self.problem, arm, costs))
 
-    def act_many(self, contexts: Contexts, *, absent: Iterable[int] = ()) -> Choices:
+    def act_many(self, contexts: Contexts, *, absent: Iterable[Any] = ()) -> Choices:
         """Choose an arm for each of n requests: the same arms as n calls of `act`, with a draw for each request.
 
         Args:
             contexts: An array (n, d) or (n, d, K), or raw rows: a data frame or a list of dicts. If `act` needs no
                 context, the number n.
-            absent: Arms that are unavailable for all these requests.
+            absent: Arms that are unavailable: one list for all requests, a list for each, or booleans (n, K). A pandas
+                object is matched to a data frame of contexts by its index.
 
         Returns:
             The rounds ``t`` (n,) and the arms ``arm``: (n,), or (n, M) for slates.
         """
-        requests = contexts_of(self._rows, self.problem, contexts)
+        requests = self._requests(contexts, absent)
         if len(requests) > self.most_waiting:
             raise BadParameter(
                 f"{len(requests):,} requests cannot all wait for their reward: pass at most {self.most_waiting:,} at "
                 "a time, or raise most_waiting"
             )
         first = self.t + 1
-        arms = self._choose_many(requests, [*absent])
+        arms = self._choose_many(requests)
         return Choices(np.arange(first, self.t + 1), arms)
+
+    def _requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
+        """Check and convert the contexts and the absent arms of many requests."""
+        if hasattr(absent, "iloc") and is_per_request(absent):
+            contexts, absent = by_index(contexts=contexts, absent=absent)
+        requests = contexts_of(self._rows, self.problem, contexts)
+        return dataclasses.replace(requests, absent=absent_masks(absent, len(requests), self.problem.n_arms))
 
     def update_many(
         self, t: ArrayLike, rewards: ArrayLike | None = None, observations: Any = None, costs: Any = None
@@ -291,26 +299,30 @@ class Policy(ServedAgent):
         """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
         return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
 
-    def probabilities(self, context: ArrayLike | Row | None = None, *, draws: int = 1000) -> FloatArray:
+    def probabilities(
+        self, context: ArrayLike | Row | None = None, *, absent: Iterable[int] = (), draws: int = 1000
+    ) -> FloatArray:
         """Probability of each arm in the next round, shape (K,). Asking changes nothing.
 
         They are exact if `exact` says so. Otherwise they are estimated from ``draws`` simulated choices: with 1000, the
-        standard error is at most 0.016.
+        standard error is at most 0.016. ``context`` and ``absent`` are those of `act`; absent arms get 0.
         """
         if draws < 1:
             raise BadParameter(f"draws must be at least 1, got {draws}")
         seen = self._rows.context(context)
         contexts = None if seen is None else seen[None, ..., 0]
-        found: FloatArray = self._probabilities_many(Requests(1, contexts), draws)[0]
+        mask = absent_mask(absent, self.problem.n_arms)
+        request = Requests(1, contexts, None if mask is None else mask[None])
+        found: FloatArray = self._probabilities_many(request, draws)[0]
         return found
 
-    def probabilities_many(self, contexts: Contexts, *, draws: int = 100) -> FloatArray:
-        """`probabilities` in the next round for each of n contexts, given as for `act_many`: shape (n, K).
+    def probabilities_many(self, contexts: Contexts, *, absent: Iterable[Any] = (), draws: int = 100) -> FloatArray:
+        """`probabilities` in the next round for each of n requests, given as for `act_many`: shape (n, K).
 
         Unless they are `exact`, each row is an unbiased estimate from ``draws`` choices, independent of the others.
         """
         check_whole("draws", draws, 1)
-        return self._probabilities_many(contexts_of(self._rows, self.problem, contexts), draws)
+        return self._probabilities_many(self._requests(contexts, absent), draws)
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Write what the agent knows into a file of plain arrays, from which `load` goes on to the bit.
@@ -329,6 +341,7 @@ class Policy(ServedAgent):
             "version": __version__,
             "streams": STREAM_VERSION,
             "agent": self.spec.as_json(),
+            "agent_version": self.spec.entries[0].version,
             "problem": described(self.problem),
             "options": {"horizon": self.horizon, "seed": self.seed, "most_waiting": self.most_waiting},
             "rounds": [self.t, self._learnt, self._reminded],
@@ -353,8 +366,7 @@ class Policy(ServedAgent):
         facts, arrays = read(path)
         saved = f"{path} was saved by bandits {facts['version']}: load it with that version. In {__version__}, "
         try:
-            saved_agent = {"defaults": FORMER_DEFAULTS.get(facts["agent"]["name"]), **facts["agent"]}
-            policy = cls(Spec.from_json("agent", saved_agent), problem_of(facts["problem"]), **facts["options"])
+            policy = cls(saved_agent(facts), problem_of(facts["problem"]), **facts["options"])
         except (TypeError, BadParameter) as error:
             raise PolicyFileError(saved + in_one_line(error)) from error
         if encoder is not None:

@@ -6,6 +6,7 @@ import math
 from collections import OrderedDict
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -13,7 +14,7 @@ from numpy.typing import NDArray
 
 from ...errors import BadParameter, PolicyFileError, UnsupportedProblem
 from ...interfaces import SupportsPendingPlays, supports
-from ...numerics.arrays import FloatArray, IntArray
+from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, Problem
 from ...simulation.delays.round_state import RoundState
@@ -81,11 +82,11 @@ class ServedAgent:
                 return [self._waiting[t][0] for t in rounds]
         return each("t", self._pending_arm, rounds)
 
-    def _choose(self, seen: FloatArray | None, arm: Any = None, absent: Sequence[int] = ()) -> Any:
+    def _choose(self, seen: FloatArray | None, arm: Any = None, absent: BoolArray | None = None) -> Any:
         """Play the next round, with this arm or else the agent's; return the arm."""
         t = self.t + 1
         spent_all = arm is None and self.left is not None and (self.left < 1).any()
-        if absent:
+        if absent is not None:
             if arm is not None:
                 raise BadParameter("arm and absent cannot be combined: pass only one of them")
             arm = self._validator.action(self._without().choose(self._agent, t, seen, absent))[..., 0].tolist()
@@ -109,6 +110,16 @@ class ServedAgent:
         self._absence = self._absence or Absence(self.problem, self._new_agent)
         return self._absence
 
+    def _check_absent(self, requests: Requests) -> None:
+        """Refuse absent arms before any request is played: if the agent cannot leave them out, or fill its slate."""
+        if requests.absent is None:
+            return
+        absence = self._without()
+        if self.problem.n_places is not None and len(requests):
+            seen = next(iter(requests))
+            for absent in np.unique(requests.absent, axis=0):
+                absence.choose(self._agent, self.t + 1, seen, absent)
+
     def _drop_oldest(self) -> None:
         while len(self._waiting) > self.most_waiting:
             self._waiting.popitem(last=False)
@@ -128,16 +139,16 @@ class ServedAgent:
         feedback = Feedback(np.full(MIN_LANES, float(reward)), np.full(MIN_LANES, math.nan), seen, cost)
         self._agent.update(self._learnt, repeated(arm), feedback)
 
-    def _choose_many(self, requests: Requests, absent: Sequence[int]) -> IntArray:
+    def _choose_many(self, requests: Requests) -> IntArray:
         """Play a round for each request; return the arms."""
         n = len(requests)
         contexts = requests.contexts
+        self._check_absent(requests)
         if self._bulk is None or contexts is None or not self._bulk.chooses(n):
-            arms = np.array([self._choose(seen, None, absent) for seen in requests], dtype=np.int64)
+            chosen = [self._choose(seen, None, requests.absent_in(i)) for i, seen in enumerate(requests)]
+            arms = np.array(chosen, dtype=np.int64)
             return arms if self.problem.n_places is None else arms.reshape(-1, self.problem.n_places)
-        if absent:
-            self._without().mark(absent)
-        arms = self._bulk.choose(self._without().problem if absent else self.problem, self.t + 1, contexts)
+        arms = self._bulk.choose(self.problem, self.t + 1, contexts, requests.absent)
         notes = zip(map(np.ndarray.copy, played_features(contexts, arms)[..., None]))  # a view would keep them all
         self._waiting.update(enumerate(zip(arms.tolist(), notes, strict=True), start=self.t + 1))
         self.t = self.t + n
@@ -176,9 +187,17 @@ class ServedAgent:
         streams = Streams(self.seed, MIN_LANES)
         if Chances(self._agent, streams).exact:
             draws = 1
+        self._check_absent(requests)
+        t = self.t + 1
         if self._bulk is not None and requests.contexts is not None and self._bulk.chooses(len(requests) * draws):
-            return self._bulk.probabilities(self.problem, self.t + 1, requests.contexts, draws)
-        return Chances(self._copied(streams)[1], streams).of_each(self.t + 1, requests, self.problem.n_arms, draws)
+            return self._bulk.probabilities(self.problem, t, requests.contexts, requests.absent, draws)
+        _, asked = self._copied(streams)
+        absence = None
+        if requests.absent is not None:
+            absence = Absence(self.problem, partial(self._new_agent, streams=streams))
+            absence.follow(asked)
+            asked = absence.twin
+        return Chances(asked, streams).of_each(t, requests, self.problem.n_arms, draws, absence)
 
     def _copied(self, streams: Streams | None = None) -> tuple[dict[str, Any], Any]:
         """Return the agent's state, and a new agent with the same state.

@@ -1,0 +1,99 @@
+"""A changing pool: each request has its own absent arms, and propensities that leave them out."""
+
+from __future__ import annotations
+
+import re
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Context, Policy, Problem, agent
+from bandits.errors import BadParameter, UnsupportedProblem
+
+SHOP = Problem(n_arms=4, reward_range=(0.0, 1.0), context=Context(n_features=2, per_arm=False))
+RANDOM = np.random.default_rng(0)
+X = RANDOM.standard_normal((80, 2))
+ABSENT = [RANDOM.permutation(4)[: i % 4].tolist() for i in range(80)]
+MASK = np.array([[arm in arms for arm in range(4)] for arms in ABSENT])
+AGENTS = pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts_auto", "squarecb", "thompson_beta", "ucb1"])
+FREQUENCIES = pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts_auto", "squarecb", "ucb1"])
+
+
+def trained(name: str) -> Policy:
+    policy = Policy(agent(name), SHOP, horizon=1000)
+    policy.learn(X[:24], np.arange(24) % 4, np.arange(24) % 3 == 0)
+    return policy
+
+
+@AGENTS
+def test_many_requests_leave_out_their_own_arms_as_single_ones_do(name):
+    one = trained(name)
+    single = [one.act(x, absent=arms).arm for x, arms in zip(X, ABSENT, strict=True)]
+    assert not MASK[np.arange(80), single].any()
+    for absent in (ABSENT, MASK):
+        assert trained(name).act_many(X, absent=absent).arm.tolist() == single
+
+
+@FREQUENCIES
+def test_probabilities_are_the_frequencies_of_the_choices_without_the_absent_arms(name):
+    policy = trained(name)
+    absent = [int(policy.probabilities(X[0], draws=50).argmax())]
+    probabilities = policy.probabilities(X[0], absent=absent)
+    arms = policy.act_many(np.tile(X[0], (300, 1)), absent=absent).arm
+    assert probabilities[absent] == 0
+    assert probabilities == pytest.approx(np.bincount(arms, minlength=4) / 300, abs=0.1)
+
+
+@AGENTS
+@pytest.mark.parametrize("n", [4, 80])  # one by one, and in bulk
+def test_each_row_of_probabilities_has_its_own_absent_arms(name, n):
+    probabilities = trained(name).probabilities_many(X[:n], absent=ABSENT[:n], draws=3)
+    assert not probabilities[MASK[:n]].any()
+    assert probabilities.sum(axis=1) == pytest.approx(1)
+
+
+def test_without_contexts_the_requests_still_differ():
+    policy = Policy(agent("ucb1"), Problem(n_arms=3, reward_range=(0.0, 1.0)))
+    assert policy.probabilities_many(2, absent=[[0, 1], [1, 2]]).tolist() == [[0, 0, 1], [1, 0, 0]]
+
+
+def test_a_series_of_absent_arms_is_matched_by_its_index():
+    absent = pd.Series([[0, 1, 2], [1, 2, 3]], index=["b", "a"])
+    assert trained("ucb1").act_many(pd.DataFrame(X[:2], index=["a", "b"]), absent=absent).arm.tolist() == [0, 3]
+
+
+@pytest.mark.parametrize(
+    ("absent", "message"),
+    [
+        ([[0], [1], [2]], "a list of arms for each of 2 requests, got 3"),
+        ([[0], [4]], "absent[1]: absent must list some, but not all, of the arms 0 to 3, got [4]"),
+        ([[0], [0, 1, 2, 3]], "absent[1]: absent must list some, but not all"),
+        ([[0], 1], "absent[1]: absent must be a list of arms"),
+        (MASK[1:3].astype(int), "a mask must hold booleans"),
+        (MASK[1:3, :3], "absent[0]: absent must list"),
+        (3, "absent must be a list of arms"),
+    ],
+)
+def test_bad_absent_arms_refuse_the_whole_call(absent, message):
+    policy = trained("ucb1")
+    with pytest.raises(BadParameter, match=re.escape(message)):
+        policy.act_many(X[:2], absent=absent)
+    assert policy.t == 24
+
+
+def test_a_slate_that_cannot_be_filled_refuses_the_whole_call():
+    policy = Policy(agent("cucb"), Problem(n_arms=3, n_places=2, reward_range=(0.0, 1.0)))
+    with pytest.raises(BadParameter, match="too few arms"):
+        policy.act_many(2, absent=[[0], [0, 1]])
+    assert policy.t == 0
+
+
+def test_the_empty_position_of_a_slate_is_no_arm():
+    problem = Problem(n_arms=3, n_places=2, lists=[[0], [1, 2]], reward_range=(0.0, 1.0))
+    assert Policy(agent("cucb"), problem).probabilities(absent=[2]).tolist() == [1, 0, 0]
+
+
+def test_an_agent_that_cannot_leave_out_arms_gives_no_probabilities():
+    with pytest.raises(UnsupportedProblem):
+        trained("epsilon_greedy_linear").probabilities_many(X, absent=ABSENT)
