@@ -4,7 +4,7 @@ Models see each feature as ``u = (x - origin) / unit``, followed by a constant 1
 The origin is the feature's first value, and the unit its first step away from it. Neither changes again, so the sums in
 the models stay valid, and are the same in any units. Standardisation is left to the prior, which minimises
 
-    sum of (r - u' theta)^2  +  lambda sum over i of (s[i] theta[i])^2  +  POOLING (mean' theta - centre)^2
+    sum of (r - u' theta)^2  +  lambda sum over i of (s[i] theta[i])^2  +  POOLING f^2 (mean' theta - centre)^2
 
 - ``s[i] = sum of e^2 / sum of |e|``, over the deviations e of feature i from its running mean. This is 1.25 standard
   deviations of a normal feature, but tends to 1/2 for a 0/1 column however rare its ones are: the standard deviation
@@ -13,6 +13,9 @@ the models stay valid, and are the same in any units. Standardisation is left to
   of a standardised context.
 - ``mean`` is the mean context, and ``centre`` the generalised least-squares estimate of the reward there, over all
   models: an arm with few rewards is taken to be like the others.
+- ``f = 1 / (1 + pulls / FADING)`` lets that belief fade with the model's own rewards. An arm that is far better than
+  the others on the contexts that it was played in could otherwise meet the centre only by being far worse on the rest,
+  and would never be tried there. One model for all arms has f = 1.
 
 A new prior costs O(d^3) for each model. It is set after 1, 2, 4, 8, ... rewards, and whenever their range has doubled
 or the scale of a feature has grown eightfold.
@@ -28,10 +31,11 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._ridge import Ridge
 
-__all__ = ["FLAT", "FeatureScales", "Prior"]
+__all__ = ["FADING", "FLAT", "FeatureScales", "Prior"]
 
 RIDGE = 0.5
 POOLING = 20.0  # rewards
+FADING = 50.0  # rewards of a model, at which its pooling has a quarter of that weight
 FLAT = 1e-9  # the ridge of a model that has no prior yet
 _NO_STEP = 1e-100  # a smaller one, as of a probability that underflows, would make later squares overflow
 _INDICATOR = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
@@ -147,8 +151,8 @@ class Prior:
     Each model has its own copy, because an arm that is added later begins without one.
 
     Attributes:
-        penalty, anchor: ``lambda s^2``, and the mean context with its constant, (d + 1, M, B).
-        centre: The reward that is expected at the anchor, (M, B).
+        penalty, anchor: ``lambda s^2``, and f times the mean context with its constant, (d + 1, M, B).
+        centre: The reward that is expected at the anchor, which is f times that at the mean context, (M, B).
         is_set: Whether the model has a prior, (M, B).
     """
 
@@ -158,19 +162,20 @@ class Prior:
         self.centre = zeros(models.log_det.shape)
         self.is_set = np.zeros(models.log_det.shape, np.bool_)
 
-    def renew(self, models: Ridge, scales: FeatureScales, lanes: IntArray) -> None:
-        """Replace the prior in these lanes, and solve their regressions again."""
-        centre = self._pooled(models)[lanes]
+    def renew(self, models: Ridge, scales: FeatureScales, lanes: IntArray, fade: FloatArray) -> None:
+        """Replace the prior in L lanes, and solve their regressions again; ``fade`` is f, (M, L)."""
+        centre = fade * self._pooled(models)[lanes]
         ones = np.ones(lanes.size)
         penalty = np.vstack([scales.settle(lanes), 0.0 * ones])
-        anchor = np.vstack([scales.mean[:, lanes], ones])
+        mean = np.vstack([scales.mean[:, lanes], ones])
         rows, columns = np.tril_indices(models.d)
         for m in range(len(models.gram)):
+            anchor = fade[m] * mean
             old = self.anchor[:, m, lanes]
             change = POOLING * (anchor[rows] * anchor[columns] - old[rows] * old[columns])
             change[rows == columns] += penalty - self.penalty[:, m, lanes]
             models.gram[m][:, lanes] += change
-            models.moment[:, m, lanes] += POOLING * (centre * anchor - self.centre[m, lanes] * old)
+            models.moment[:, m, lanes] += POOLING * (centre[m] * anchor - self.centre[m, lanes] * old)
             self.penalty[:, m, lanes] = penalty
             self.anchor[:, m, lanes] = anchor
             models.recompute(m, lanes)
@@ -184,7 +189,8 @@ class Prior:
         inner_products(self.anchor, models.theta, predicted)
         models.squares(self.anchor, variance)
         share = np.where(self.is_set, POOLING * variance, 1.0)  # of the centre in the prediction
-        return _total(predicted - share * self.centre) / np.maximum(_total(1.0 - share), FLAT)
+        fade = np.where(self.is_set, self.anchor[-1], 1.0)
+        return _total((predicted - share * self.centre) / fade) / np.maximum(_total(1.0 - share), FLAT)
 
 
 def _total(values: FloatArray) -> FloatArray:

@@ -12,12 +12,14 @@ V and theta are those of a ridge regression with an intercept, on features that 
 multiplied by any number but 0, or rewards by a positive one. The problem need not state their ranges.
 
 Narrow widths suit most tables, where varied contexts explore by themselves. Forced exploration guards against the rest,
-such as rare rewards: each round draws an arm uniformly, and plays it if its model has fewer than ``sqrt((n + 1) / M)``
-rewards, or if all rewards so far were equal. The first of these takes about ``sqrt(M n)`` rounds at most.
+such as rare rewards: each round draws an arm uniformly, and plays it if it counts fewer than ``sqrt((n + 1) / M)``
+rewards, or if all rewards so far were equal. The first of these takes about ``1.25 sqrt(M n)`` rounds at most. With the
+leverage ``q = u' V^-1 u``, an arm counts ``1.25 d / q`` rewards, but 0.8 to 2 times those that it has. So forced plays
+go to the contexts that its model knows least, as in an optimal design.
 
 One model for all arms never lacks rewards, but fixed features can leave a direction unexplored. There beta^2 begins
-at 3, and the drawn arm counts as having ``2 d / q`` rewards, where ``q = u' V^-1 u``. As in MOSS, `linucb_auto` also
-multiplies q by ``1 + log(q n / d) / 4`` where it exceeds d / n, which is about its mean over the arms that were played.
+at 3, and the drawn arm counts ``2 d / q`` rewards. As in MOSS, `linucb_auto` also multiplies q by
+``1 + log(q n / d) / 2`` where it exceeds d / n, which is about its mean over the arms that were played.
 
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on the design
 problems of `benchmarks/self_tuning.py`, which also measures it on held-out tables. The agents follow [1] and [2].
@@ -30,8 +32,9 @@ References:
 
 from __future__ import annotations
 
+import math
 from abc import abstractmethod
-from typing import Any
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
@@ -45,9 +48,24 @@ from ._bulk import FIRST, BulkPolicy
 from ._linear import LinearPolicy, add_widths, features_of_arms, models_of
 from ._packed import take
 from ._ridge import Posterior, Ridge
-from ._standardised import FLAT, POOLING, FeatureScales, Prior
+from ._standardised import FADING, FLAT, POOLING, FeatureScales, Prior
 
 __all__ = ["LinTSAuto", "LinUCBAuto"]
+
+
+class Rule(NamedTuple):
+    """The constants in which the versions of the agents differ.
+
+    Attributes:
+        fading: Rewards of a model over which its pooling with the others fades.
+        fewest, most: Bounds on the rewards that an arm counts in a context, as multiples of those that it has.
+        widening: The factor of the logarithm in `widen`.
+    """
+
+    fading: float = FADING
+    fewest: float = 0.8
+    most: float = 2.0
+    widening: float = 0.5
 
 
 @kernel
@@ -85,21 +103,26 @@ def write_radius(
 @kernel
 def force(
     drawn: IntArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray, squares: FloatArray,
-    scores: FloatArray,
+    fewest: float, most: float, scores: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Let the drawn arm (B,) win if it lacks rewards, or if no two have differed; one model needs its q, (1, B)."""
+    """Let the drawn arm (B,) win if it lacks rewards, or if no two have differed; q (M, B) is its model's leverage."""
     for b in range(drawn.size):
-        own = pulls[drawn[b], b] if len(pulls) > 1 else 2.0 * (n_varying[b] + 1.0) / max(q[0, b], FLAT)
+        if len(pulls) > 1:
+            arm = drawn[b]
+            own = 1.25 * (n_varying[b] + 1.0) / max(q[arm, b], FLAT)
+            own = min(max(own, fewest * pulls[arm, b]), most * pulls[arm, b])
+        else:
+            own = 2.0 * (n_varying[b] + 1.0) / max(q[0, b], FLAT)
         if (squares[b] == 0.0 or own * own * len(pulls) < count[b] + 1.0) and np.isfinite(scores[drawn[b], b]):
             scores[drawn[b], b] = HUGE
 
 
 @kernel
-def widen(count: FloatArray, n_varying: FloatArray, q: FloatArray) -> None:
+def widen(count: FloatArray, n_varying: FloatArray, widening: float, q: FloatArray) -> None:
     """Enlarge q (K, B) of the arms that one model knows less well than those that were played."""
     for a in range(len(q)):
         for b in range(count.size):
-            q[a, b] *= 1.0 + 0.25 * log(max(q[a, b] * count[b] / (n_varying[b] + 1.0), 1.0))
+            q[a, b] *= 1.0 + widening * log(max(q[a, b] * count[b] / (n_varying[b] + 1.0), 1.0))
 
 
 class SelfTuning(BulkPolicy):
@@ -117,6 +140,7 @@ class SelfTuning(BulkPolicy):
     """
 
     regression: type[Ridge] = Ridge
+    rule = Rule()
     remembers = ("_x",)
     remembers_played_arm_only = True
     leaves_out_arms = True
@@ -147,7 +171,7 @@ class SelfTuning(BulkPolicy):
         self._ones = np.ones(size)
         self._reward = empty(size)
         self._scores = empty((self.n_arms, size))
-        self._squares = empty((self.n_arms, size))
+        self._squares = zeros((self.n_arms, size))
         self._explained = empty((n_models, size))
         self._drawn = empty((d + 1, 1, size))
         self._q = zeros((1, size))
@@ -164,8 +188,17 @@ class SelfTuning(BulkPolicy):
         if len(self.pulls) == 1:
             take(self._u, drawn, self._drawn[:, 0])
             self.models.squares(self._drawn, self._q)
-        force(drawn, self._q, self.pulls, self.scales.count, self.scales.n_varying, self.squares, self._scores)
+            q = self._q
+        else:
+            q = self.leverages()
+        scales = self.scales
+        rule = self.rule
+        force(drawn, q, self.pulls, scales.count, scales.n_varying, self.squares, rule.fewest, rule.most, self._scores)
         return self.largest_number(t, self._scores)
+
+    @abstractmethod
+    def leverages(self) -> FloatArray:
+        """Return q of each arm's own model for the context that was scored last, (K, B)."""
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         self._learn(t, action, feedback.reward, self._ones)
@@ -224,26 +257,32 @@ class SelfTuning(BulkPolicy):
 
     def renew(self, lanes: IntArray) -> None:
         """Set the prior of these lanes from all that they have seen."""
-        self.prior.renew(self.models, self.scales, lanes)
+        fading = self.rule.fading if len(self.pulls) > 1 else math.inf
+        self.prior.renew(self.models, self.scales, lanes, 1.0 / (1.0 + self.pulls[:, lanes] / fading))
         self.span[lanes] = self.high[lanes] - self.low[lanes]
 
 
-@register_agent("linucb_auto", source="this project; after Li et al. (2010)")
+@register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=2)
 class LinUCBAuto(SelfTuning):
     """Self-tuning LinUCB: linear contextual bandits with nothing to tune, in any units of features and rewards.
 
     Start with this one. Its rule is this project's own, and has no regret bound.
     """
 
+    former_versions: ClassVar[dict[int, type]] = {}
+
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         inner_products(u, self.models.theta, out)
         self.models.squares(u, self._squares)
         if len(self.pulls) == 1:
-            widen(self.scales.count, self.scales.n_varying, self._squares)
+            widen(self.scales.count, self.scales.n_varying, self.rule.widening, self._squares)
         add_widths(self._squares, self.radius, out)
 
+    def leverages(self) -> FloatArray:
+        return self._squares  # as `score` left them
 
-@register_agent("lin_ts_auto", source="this project; after Agrawal and Goyal (2013)")
+
+@register_agent("lin_ts_auto", source="this project; after Agrawal and Goyal (2013)", version=2)
 class LinTSAuto(SelfTuning):
     """Self-tuning linear Thompson sampling: nothing to tune, in any units of features and rewards.
 
@@ -253,11 +292,37 @@ class LinTSAuto(SelfTuning):
 
     regression = Posterior
     models: Posterior
+    former_versions: ClassVar[dict[int, type]] = {}
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         inner_products(u, self.models.sample(t, 0.5 * self.radius, self._stream), out)
+
+    def leverages(self) -> FloatArray:
+        fewest = self.rule.fewest * self.pulls
+        if (fewest * fewest * len(fewest) < self.scales.count + 1.0).any():  # else no value of q forces an arm
+            self.models.squares(self._u, self._squares)
+        return self._squares
 
     def renew(self, lanes: IntArray) -> None:
         super().renew(lanes)
         for m in range(len(self.pulls)):
             self.models.factorise(m, lanes)
+
+
+_FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
+
+
+class _LinUCBVersion1(LinUCBAuto):
+    """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
+
+    rule = _FIRST_RULE
+
+
+class _LinTSVersion1(LinTSAuto):
+    """For stored runs and policies: pooling never fades, and forced exploration ignores the context."""
+
+    rule = _FIRST_RULE
+
+
+LinUCBAuto.former_versions[1] = _LinUCBVersion1
+LinTSAuto.former_versions[1] = _LinTSVersion1

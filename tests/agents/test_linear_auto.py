@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, simulate
+from bandits.applications.serving.file import read, write
 
 BOTH = pytest.mark.parametrize("name", ["linucb_auto", "lin_ts_auto"])
 
@@ -57,12 +58,14 @@ def test_the_regression_and_the_radius_are_those_of_the_formulas():
     assert s[0] == pytest.approx(1.25, abs=0.2)
     assert 0.5 < s[-1] < 0.7  # its standard deviation is 0.2
     ridge = 0.5 * ((e**2).sum(axis=0) / 128 / s**2).sum()
-    centre, point, least = player.prior.centre[0, 0] + reward[0], np.array([0.3, -2.0, 1.0, 1.0]), 0.0
-    prior = np.vstack([np.sqrt(ridge) * np.eye(3, 4) * s[:, None], np.sqrt(20) * np.append(x.mean(axis=0), 1)])
+    fade = 1 / (1 + np.bincount(arms) / 50)
+    centre, point, least = player.prior.centre[0, 0] / fade[0] + reward[0], np.array([0.3, -2.0, 1.0, 1.0]), 0.0
     expected = []
     for arm in range(3):
+        pooling = np.sqrt(20) * fade[arm]
+        prior = np.vstack([np.sqrt(ridge) * np.eye(3, 4) * s[:, None], pooling * np.append(x.mean(axis=0), 1)])
         rows = np.vstack([np.c_[x, np.ones(128)][arms == arm], prior])
-        theta, (squares,), *_ = np.linalg.lstsq(rows, [*reward[arms == arm], 0, 0, 0, np.sqrt(20) * centre])
+        theta, (squares,), *_ = np.linalg.lstsq(rows, [*reward[arms == arm], 0, 0, 0, pooling * centre])
         expected.append((point @ theta, np.sqrt(point @ np.linalg.solve(rows.T @ rows, point))))
         least += squares
     radius = np.sqrt(least / 128 * (0.25 + np.log(129) / 4))
@@ -117,7 +120,48 @@ def test_one_model_explores_every_direction_although_the_noise_is_small(name):
 def test_an_arm_that_is_plainly_bad_is_played_as_often_as_is_forced(name):
     random = np.random.default_rng(3)
     _, arms = play(name, np.zeros((800, 1, 4)), np.array([[0.0], [1.0]]) + 0.01 * random.normal(size=(800, 2, 4)))
-    assert (arms == 0).sum(axis=0) == pytest.approx(np.sqrt(800 / 2), abs=1)
+    # with d = 1, 1 / q is the arm's rewards plus the weight of the pooling: so it counts twice those that it has
+    assert (arms == 0).sum(axis=0) == pytest.approx(np.sqrt(800 / 2) / 2, abs=1)
+
+
+@BOTH
+def test_the_dominant_arm_is_not_dropped_for_a_group_of_rows(name):
+    """Arm 1 is right in 92 % of the rows, whatever their features. Version 1 often never shows it to the group."""
+    random = np.random.default_rng(0)
+    group = random.random((800, 1, 32)) < 0.3
+    x = np.concatenate([random.normal(size=(800, 4, 32)), group ^ (random.random((800, 6, 32)) < 0.02)], axis=1)
+    label = random.choice(4, p=[0.05, 0.92, 0.03, 0.0], size=(800, 1, 32))
+    _, arms = play(name, x, 1.0 * (label == np.arange(4)[:, None]))
+    assert np.mean(arms[400:] == 1, axis=0, where=group[400:, 0]).min() > 0.7
+
+
+@BOTH
+def test_forced_plays_go_to_extreme_contexts_and_so_find_the_rim_of_the_wheel(name):
+    """Version 1 does worse than uniform play in one run of eight."""
+    world = environment("wheel", delta=0.95)
+    regret = simulate(world, agent(name), horizon=2000, replications=64).to_pandas(at=2000)["regret"]
+    assert (regret > 2000 * world.build(Streams(0, 2)).uniform_regret).sum() <= 1
+
+
+@pytest.mark.parametrize(
+    ("name", "arms", "total"),
+    [
+        ("linucb_auto", {"n_arms": 3, "n_features": 2, "shared": True}, "0x1.a8990bea5f42dp+6"),
+        ("linucb_auto", {"n_arms": 20, "n_features": 3, "fixed": True}, "0x1.8b7034954c993p+7"),
+        ("lin_ts_auto", {"n_arms": 3, "n_features": 2, "shared": True}, "0x1.7598a5499c685p+6"),
+    ],
+)
+def test_a_policy_of_release_0_3_goes_on_with_its_rule(name, arms, total, tmp_path):
+    """The totals are those of that release, whose files do not name the agent's version."""
+    world = environment("linear", **arms)
+    file = tmp_path / "policy.npz"
+    Policy(agent(name), world).save(file)
+    assert Policy.load(file).spec.entries[0].version == 2
+    facts, arrays = read(file)
+    del facts["agent_version"]
+    write(file, facts, arrays)
+    Policy.load(file).save(file)
+    assert Policy.load(file).play(world, 300).sum() == pytest.approx(float.fromhex(total), abs=1e-9)
 
 
 @BOTH
