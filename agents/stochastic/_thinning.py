@@ -247,7 +247,7 @@ class BetaRace:
         self._sample = np.empty((2, n_pairs))
         self._full = np.array([np.tile(np.arange(size), n_arms), np.repeat(np.arange(n_arms), size)])
         leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
-        pairs = leader, self._full, np.empty_like(self._full)
+        pairs = leader, np.empty_like(self._full), np.empty_like(self._full)  # `race` overwrites them
         of_lanes = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
         self._room = (*pairs, *of_lanes, self._scratch, self._sample)  # in the order of `race`
         self._action = np.empty(size, dtype=np.int64)

@@ -17,7 +17,7 @@ X = RANDOM.standard_normal((80, 2))
 ABSENT = [RANDOM.permutation(4)[: i % 4].tolist() for i in range(80)]
 MASK = np.array([[arm in arms for arm in range(4)] for arms in ABSENT])
 AGENTS = pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts_auto", "squarecb", "thompson_beta", "ucb1"])
-FREQUENCIES = pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts_auto", "squarecb", "ucb1"])
+FREQUENCIES = pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts_auto", "squarecb", "ucb1", "thompson_beta"])
 
 
 def trained(name: str) -> Policy:
