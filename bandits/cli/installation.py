@@ -93,16 +93,19 @@ def bench(
     only: Annotated[list[str], Option("--only", metavar="NAME", help="Measure only this workload.")] = [],
     replications: Annotated[
         int | None,
-        Option(min=2, help="Replications in the batch; default: 1000 (neural jobs: 64, or 1024 on a GPU)."),
+        Option(min=2, help="Replications in the batch; default: 1000 (graphs: 8; neural jobs: 64, or 1024 on a GPU)."),
     ] = None,
-    horizon: Annotated[int | None, Option(min=16, help="Rounds; default: 10,000.")] = None,
+    horizon: Annotated[int | None, Option(min=16, help="Rounds; default: 10,000 (graphs: 100,000).")] = None,
     repeats: Annotated[int, Option(min=1, help="How often to measure; the median is reported.")] = 5,
     neural: Annotated[
         bool,
         Option("--neural", help="Measure neural jobs: seeds per second in a batch, and one seed at a time."),
     ] = False,
     many_arms: Annotated[bool, Option("--many-arms", help="Measure agents with 250, 1,000 and 4,000 arms.")] = False,
-    agents: Annotated[list[str], Option(metavar="NAME,...", help="With --many-arms: these agents.")] = [],
+    graphs: Annotated[
+        bool, Option("--graphs", help="Measure time and memory on sparse feedback graphs of 5,000 and 50,000 arms.")
+    ] = False,
+    agents: Annotated[list[str], Option(metavar="NAME,...", help="With --many-arms or --graphs: these agents.")] = [],
     device: Device = "auto",
     as_json: AsJson = False,
 ) -> None:
@@ -112,8 +115,10 @@ def bench(
 
     Example: bandits bench --only W1
     """
-    if agents and not many_arms:
-        raise BadParameter("--agents works only with --many-arms")
+    if agents and not (many_arms or graphs):
+        raise BadParameter("--agents works only with --many-arms or --graphs")
+    if graphs:
+        _refuse_with("--graphs", {"--only": only, "--many-arms": many_arms, "--neural": neural})
     if neural:
         _refuse_with("--neural", {"--only": only, "--many-arms": many_arms, "--horizon": horizon is not None})
         from .benchmark.neural import measure_neural, print_neural_bench
@@ -123,6 +128,14 @@ def bench(
         return
     if device != "auto":
         raise BadParameter("--device works only with --neural")
+    if graphs:
+        from .benchmark.graphs import measure_graphs, print_graphs_bench
+
+        costs = measure_graphs(
+            names_in(agents), replications=replications or 8, horizon=horizon or 100_000, repeats=repeats
+        )
+        print_json(costs) if as_json else print_graphs_bench(costs)
+        return
     if many_arms:
         _refuse_with("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
         from .benchmark.arms import measure_arms, print_arms_bench

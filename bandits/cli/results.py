@@ -270,7 +270,7 @@ def plot(
     kind: Annotated[
         list[str],
         Option(
-            help="regret, ratio, distribution, difference, allocation, messages, bits, spreading, learners, "
+            help="regret, ratio, distribution, difference, allocation, graph, messages, bits, spreading, learners, "
             "learner_curves, cost, all; may be repeated. For neural runs: overview or pictures."
         ),
     ] = ["regret"],

@@ -283,7 +283,7 @@ def bound(
             metavar="S,S;S,S|FILE",
             help="Noise matrix: standard deviation with which playing the arm of the row shows the arm of the column "
             "(inf: not shown). Separate rows by ';', or give a CSV or Parquet file. With one number or one row, each "
-            "arm shows only itself.",
+            "arm shows only itself. With --graph: one number, for every edge.",
         ),
     ],
     horizon: Annotated[int | None, Option(min=1, help="Also print the bound after this many rounds.")] = None,
@@ -291,18 +291,52 @@ def bound(
         Literal["lp", "graves_lai"], Option(help="They differ only if playing the best arm does not show its reward.")
     ] = "lp",
     as_json: AsJson = False,
+    graph: Annotated[
+        str | None,
+        Option(metavar="NAME|FILE", help="Feedback graph, such as cycle, star or a file. Means may then be by name."),
+    ] = None,
+    directed: Annotated[bool, Option("--directed", help="Read the edge list of --graph as directed.")] = False,
+    weights: Annotated[
+        Literal["sigma", "precision", "ignore"] | None, Option(help="Meaning of the edge weights of --graph.")
+    ] = None,
+    self_loops: Annotated[
+        bool | None, Option("--self-loops/--no-self-loops", help="Whether every arm of --graph shows itself.")
+    ] = None,
 ) -> None:
     """Solve the LP of the regret lower bound for Gaussian side information.
 
-    It also prints how often each arm should be played.
+    It also prints how often each arm should be played, whether the feedback graph is strongly, weakly or not
+    observable, and its fractional domination number.
 
     Example: bandits bound --means 0.9,0.7,0.5 --sigma "1,1,inf;inf,1,1;inf,inf,1" --horizon 100000
     """
     from ..theory.instance_bound import InstanceBound
 
-    arms = read_means(means)
-    result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
+    reading = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
+    given = {name: value for name, value in reading.items() if value is not None}
+    if graph is not None:
+        world = _on_graph(graph, means, sigma, given)
+        result = InstanceBound(world.means.tolist(), world.graphs[0], program, horizon, world.problem.arm_names)
+    elif given:
+        raise BadParameter(f"--{next(iter(given)).replace('_', '-')} works only with --graph")
+    else:
+        arms = read_means(means)
+        result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
     _print(for_json(result.as_json()), result.parts(), as_json)
+
+
+def _on_graph(graph: str, means: str, sigma: str, reading: dict[str, Any]) -> Any:
+    """Build the environment whose bound is asked for; ``reading`` has its parameters that say how to read the graph."""
+    from ..io.tables.matrices import names_file
+    from ..numerics.streams import Streams
+    from ..simulation.specs import environment
+
+    try:
+        level = float(sigma)
+    except ValueError:
+        raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
+    values = means if names_file(means) else read_means(means)
+    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **reading).build(Streams())
 
 
 def failures(

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from functools import singledispatch
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -39,7 +40,9 @@ def plain(value: Any) -> Any:
 def _plain(value: Any, depth: int) -> Any:
     if depth > MAX_DEPTH:
         raise BadParameter(_TOO_DEEP)
-    if type(value) is list and depth < MAX_DEPTH:  # a short cut, since a graph has a list for each of its edges
+    if type(value) is list and depth < MAX_DEPTH:  # short cuts for long lists
+        if depth + 1 < MAX_DEPTH and _is_edge_list(value):
+            return list(map(list, value))
         return [v if type(v) in _SCALARS else _plain(v, depth + 1) for v in value]
     if hasattr(value, "to_numpy"):
         value = value.to_numpy()
@@ -56,21 +59,30 @@ def _plain(value: Any, depth: int) -> Any:
     return value
 
 
+def _is_edge_list(value: Any) -> bool:
+    """Whether it is a list of lists of ints, as the many edges of a graph are: it is plain, and written, as it is."""
+    if type(value) is not list or set(map(type, value)) != {list}:
+        return False
+    return set(map(type, chain.from_iterable(value))) <= {int}
+
+
 @singledispatch
 def written(value: Any) -> Any:
     """Like `plain`, with the word "inf" for infinity, which JSON has no number for."""
-    return _written(plain(value))
+    if isinstance(value, Mapping) and any(map(_is_edge_list, value.values())):
+        return {str(name): written(item) for name, item in value.items()}
+    return list(value) if _is_edge_list(value) else _written(plain(value))
 
 
 def _written(value: Any) -> Any:
     """`written` of a value that is `plain` already."""
     if isinstance(value, list):
-        return [v if type(v) is int else _written(v) for v in value]
+        return [_written(v) for v in value]
     if isinstance(value, dict):
         return {k: _written(v) for k, v in value.items()}
     if isinstance(value, float):
         return str(value) if math.isinf(value) else value
-    is_registered = written.dispatch(type(value)) is not written.dispatch(object)
+    is_registered = type(value) not in _SCALARS and written.dispatch(type(value)) is not written.dispatch(object)
     return written(value) if is_registered else value
 
 
@@ -92,7 +104,8 @@ def key_of(identity: Mapping[str, Any]) -> str:
 
 def inside(parameters: Mapping[str, Any]) -> str:
     """Format parameters for the brackets of a label."""
-    return ", ".join(f"{name}={short(plain(value))}" for name, value in parameters.items())
+    values = {name: value if _is_edge_list(value) else plain(value) for name, value in parameters.items()}
+    return ", ".join(f"{name}={short(value)}" for name, value in values.items())
 
 
 @singledispatch

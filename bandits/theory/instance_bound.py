@@ -6,10 +6,17 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
+import numpy as np
+
 from ..errors import BadParameter
+from ..feedback_graph import FeedbackGraph
 from ..text.numbers import number
 from ..text.tables import Parts, TextTable
 from .information_lp import Kind, lower_bound
+from .observability import fractional_domination_number, observability
+
+_MOST_ROWS = 40  # of more arms, the table has only the best and those that are played most
+_MOST_DOMINATED = 10_000  # arms; the domination number of 5,000 takes a second, but that of 20,000 over twenty
 
 KINDS = {"lp": "linear program", "graves_lai": "exact Graves-Lai constant"}
 
@@ -19,16 +26,26 @@ class InstanceBound:
 
     Args:
         means: Mean of each of the K arms.
-        sigma: Standard deviation with which the arm of each row shows the arm of each column, shape (K, K).
+        sigma: Standard deviation with which the arm of each row shows the arm of each column, shape (K, K); or a
+            `FeedbackGraph`.
         kind: One of `KINDS`.
         horizon: Rounds after which regret and plays are wanted, too.
+        names: Name of each arm; None if they have only numbers.
 
     Raises:
         BadParameter: An entry is wrong.
     """
 
+    names: Sequence[str] | None = None
+    observability: str | None = None
+
     def __init__(
-        self, means: Sequence[float], sigma: Sequence[Sequence[float]], kind: Kind, horizon: int | None
+        self,
+        means: Sequence[float],
+        sigma: Sequence[Sequence[float]] | FeedbackGraph,
+        kind: Kind,
+        horizon: int | None,
+        names: Sequence[str] | None = None,
     ) -> None:
         self.means = means
         self.horizon = horizon
@@ -37,6 +54,10 @@ class InstanceBound:
             self.bound = lower_bound(means, sigma) if kind == "lp" else self.exact
         except ValueError as error:
             raise BadParameter(str(error)) from error
+        graph = sigma if isinstance(sigma, FeedbackGraph) else FeedbackGraph.of_matrix(sigma)
+        self.names = names
+        self.observability = observability(graph)
+        self.domination = fractional_domination_number(graph) if graph.n_arms <= _MOST_DOMINATED else None
 
     def as_json(self) -> dict[str, Any]:
         """The bound as plain data."""
@@ -50,7 +71,11 @@ class InstanceBound:
             "dual": bound.dual.tolist(),
             "binding": bound.binding,
             "solver": bound.solver,
+            "observability": self.observability,
+            "fractional_domination": self.domination,
         }
+        if self.names is not None:
+            fields["arm_names"] = list(self.names)
         if self.horizon:
             fields |= {"horizon": self.horizon, "regret": self._regret()}
         return fields
@@ -60,11 +85,19 @@ class InstanceBound:
         bound = self.bound
         exact = self.exact.value
         yield self._table()
+        if len(self.means) > _MOST_ROWS:
+            played = np.count_nonzero(bound.allocation > 0)
+            yield f"The bound plays {played:,} of {len(self.means):,} arms; --json lists all."
         yield f"regret per ln T    {number(bound.value, 8)}  ({KINDS[bound.kind]}; solver: {bound.solver})"
         if exact != bound.value:
             yield f"exact constant     {number(exact, 8)}  (Graves-Lai; a best arm does not see itself)"
         if self.horizon:
             yield f"regret by T        {number(self._regret(), 8)}"
+        if self.observability is not None:
+            size = (
+                f"not computed above {_MOST_DOMINATED:,} arms" if self.domination is None else f"{self.domination:,.6g}"
+            )
+            yield f"feedback graph     {self.observability}; fractional domination number {size}"
         if bound.status == "infinite":
             yield "No policy would notice in time if an arm marked 'not seen' were the best one."
         if bound.status == "free" and min(self.means) == max(self.means):
@@ -78,6 +111,14 @@ class InstanceBound:
             return math.inf
         return self.bound.value * math.log(self.horizon or 1)
 
+    def _listed_arms(self) -> list[int]:
+        """All arms; of many, a best one and those that are played most, or else those that are not seen."""
+        if len(self.means) <= _MOST_ROWS:
+            return list(range(len(self.means)))
+        plays = self.bound.allocation
+        major = [arm for arm in np.argsort(-plays, kind="stable").tolist() if plays[arm] > 0]
+        return list(dict.fromkeys([int(np.argmax(self.means)), *(major or self.bound.binding)]))[:_MOST_ROWS]
+
     def _table(self) -> TextTable:
         bound = self.bound
         best = max(self.means)
@@ -86,12 +127,15 @@ class InstanceBound:
             scales[f"plays by T = {self.horizon:,}"] = math.log(self.horizon)
         binding = "not seen" if bound.status == "infinite" else "binding"
         rows = []
-        for arm, (mean, plays, price) in enumerate(zip(self.means, bound.allocation, bound.dual, strict=True)):
+        for arm in self._listed_arms():
+            mean = self.means[arm]
+            plays = bound.allocation[arm]
             if mean == best and plays == 0:
                 played = ["free"] * len(scales)
             else:
                 played = [number(plays * scale) for scale in scales.values()]
             mark = binding if arm in bound.binding else ""
-            rows.append([str(arm), number(mean), number(best - mean), *played, number(price), mark])
+            name = str(arm) if self.names is None else self.names[arm]
+            rows.append([name, number(mean), number(best - mean), *played, number(bound.dual[arm]), mark])
         heads = ["arm", "mean", "gap", *scales, "price of information", ""]
         return TextTable("", heads, rows, right=range(1, len(heads) - 1))

@@ -152,3 +152,22 @@ def test_bad_input_gets_one_line_and_status_2(bandits, what):
     assert reply.err.startswith("error: ")
     assert reply.err.count("\n") == 1
     assert reply.out == ""
+
+
+def test_the_graph_is_classified(bandits):
+    assert "strongly observable; fractional domination number 4\n" in bandits(*STANDARD).out
+    bound = bandits(*BLIND, "--json").json
+    assert (bound["observability"], bound["fractional_domination"]) == ("strongly observable", 1)
+    cycle = bandits("bound", "--means", "1,0,0,0,0", "--sigma", "1", "--graph", "cycle", "--no-self-loops")
+    assert "weakly observable; fractional domination number 2.5\n" in cycle.out
+
+
+def test_a_graph_file_gives_named_arms_and_a_short_table(bandits):
+    Path("edges.csv").write_text("source,target\n" + "".join(f"hub,n{k}\n" for k in range(50)))
+    Path("means.csv").write_text("node,mean\nhub,0.5\nn0,1\n" + "".join(f"n{k},0\n" for k in range(1, 50)))
+    reply = bandits("bound", "--means", "means.csv", "--sigma", "1", "--graph", "edges.csv")
+    assert "regret per ln T    1.0000000" in reply.out  # 2 plays of the hub, at a gap of 0.5
+    assert "hub" in reply.out
+    assert "The bound plays 1 of 51 arms" in reply.out
+    assert "--directed works only with --graph" in bandits(*STANDARD, "--directed").err
+    assert "one number beside --graph" in bandits(*BLIND, "--graph", "cycle").err

@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, NotLogged, did_you_mean
-from ..results.cells import by_environment
+from ..results.cells import CellInfo, by_environment
 from ..results.log import Log
 from .kinds.allocation import draw_allocation
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
 from .kinds.distribution import draw_distribution
+from .kinds.graph import draw_graph
 from .kinds.learners import draw_learner_curves, draw_learners
 from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
@@ -30,6 +31,7 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "distribution": draw_distribution,
     "difference": draw_difference,
     "allocation": draw_allocation,
+    "graph": draw_graph,
     "messages": draw_messages,
     "bits": draw_bits,
     "spreading": draw_spreading,
@@ -63,15 +65,16 @@ def draw(
 
     Args:
         opened: Log, from `bandits.load` or `bandits.simulate`.
-        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation" or "cost"; in
-            multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
+        kind: "regret", "ratio" (to the lower bound), "distribution", "difference", "allocation" or "cost"; with
+            side observations also "graph"; in multi-agent settings also "messages", "bits", "spreading", "learners"
+            and "learner_curves".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
         band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "median",
             "quantiles", or "none".
-        at: Round, for figures of a single round: distribution, allocation, messages, bits, learners, and all with
-            ``against``.
+        at: Round, for figures of a single round: distribution, allocation, graph, messages, bits, learners, and all
+            with ``against``.
         reference: For kind "difference": the agent to compare with.
         against: Of kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
         column: Of kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
@@ -110,7 +113,7 @@ def draw(
     for name in chosen:
         if kind not in (takers := taken(name)):
             raise BadParameter(f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(takers)}")
-    if not bound and kind in ("ratio", "allocation"):
+    if not bound and kind in ("ratio", "allocation", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
     opened = opened if labels is None else opened.relabel(labels)
     opened = opened if bound else opened._without_bounds()
@@ -128,7 +131,12 @@ def kinds_for(opened: Log) -> list[str]:
     fits = dict.fromkeys(_MULTI_AGENT, any(facts.n_learners is not None for facts in opened.cells))
     fits["learners"] = fits["learner_curves"] = any(facts.learners > 1 for facts in opened.cells)
     fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
+    fits["graph"] = any(map(_has_named_nodes, opened.cells))  # it can be asked for of any feedback graph
     groups = by_environment(opened.cells).values()
     paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
     fits["difference"] = paired and any(len(group) > 1 for group in groups)
     return [kind for kind in KINDS if fits.get(kind, True)]
+
+
+def _has_named_nodes(facts: CellInfo) -> bool:
+    return facts.environment_name.endswith("side_observations") and "arm_names" in facts.environment_parameters

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any
@@ -30,7 +29,7 @@ class Absence:
 
     def __init__(self, problem: Problem, build: Callable[[Problem], Any]) -> None:
         self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
-        self.twin = build(dataclasses.replace(problem, absent=lambda t: self._away))
+        self.twin = build(problem.replace(absent=lambda t: self._away))
 
     def follow(self, agent: Any) -> None:
         """Give the twin the agent's state, but not its switches, which say whether arms can be absent."""
@@ -125,7 +124,7 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
         raise BadParameter(f"n_arms must be an integer above the current {problem.n_arms} arms, got {n_arms!r}")
     context = problem.context
     for name in ("observation_sd", "arm_values", "arm_groups", "n_options", "lists", "prices", "budgets"):
-        if getattr(problem, name) is not None:
+        if getattr(problem, "feedback_graph" if name == "observation_sd" else name) is not None:
             raise BadParameter(
                 f"cannot add arms to a problem that has {name}: declare a new problem, with {name} for all arms"
             )
@@ -143,7 +142,7 @@ def with_more_arms(problem: Problem, n_arms: int) -> Problem:
     names = problem.arm_names
     if names:
         names = (*names, *(f"arm {k}" for k in range(problem.n_arms, n_arms)))
-    return dataclasses.replace(problem, n_arms=int(n_arms), arm_names=names, noise_sd=noise)
+    return problem.replace(n_arms=int(n_arms), arm_names=names, noise_sd=noise)
 
 
 def with_room(knowledge: Mapping[str, Any], current: Mapping[str, Any]) -> dict[str, NDArray[Any]]:

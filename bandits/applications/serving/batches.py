@@ -140,7 +140,7 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
             return entries
         return each(name, partial(convert, problem), arms, entries)
 
-    shows_more = problem.n_places is not None or problem.observation_sd is not None
+    shows_more = problem.n_places is not None or problem.has_side_observations
     shown = more("observations", observed, observations, shows_more)
     return Outcomes(numbers, shown, more("costs", spent, costs, problem.budgets is not None))
 

@@ -32,7 +32,7 @@ class Bulk:
     @classmethod
     def of(cls, agent: Any, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
         """Return the fast path of an agent; None for users' classes, and if feedback is more than a reward."""
-        plain = problem.n_places is None and problem.budgets is None and problem.observation_sd is None
+        plain = problem.n_places is None and problem.budgets is None and not problem.has_side_observations
         if plain and spec.built_in and supports(agent, SupportsBulkRequests):
             return cls(agent, seed)
         return None

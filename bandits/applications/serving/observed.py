@@ -98,9 +98,9 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
     Returns:
         The observations, with 0 for arms that the one played does not show.
     """
-    levels = problem.observation_sd
+    graph = problem.feedback_graph
     places = problem.n_places
-    if places is None and (observations is None) != (levels is None):
+    if places is None and (observations is None) != (graph is None):
         raise BadParameter("observations must be given if the problem has side observations, and only then")
     if observations is None:
         if places is not None:
@@ -118,12 +118,13 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
                 f"{observations!r:.80}"
             )
         return np.where(np.array(arm) >= 0, values, np.nan)  # an empty position is not examined
-    assert levels is not None  # or else observations would be None
+    assert graph is not None  # or else observations would be None
     if values.shape != (problem.n_arms,):
         raise BadParameter(
             f"observations must have one entry for each of {problem.n_arms} arms, got shape {values.shape}"
         )
-    seen = np.isfinite(levels[arm])
+    seen = np.zeros(problem.n_arms, dtype=np.bool_)
+    seen[graph.seen[graph.edges_of(arm)]] = True
     if (missing := np.flatnonzero(seen & ~np.isfinite(values))).size:
         k = missing[0]
         raise BadParameter(f"arm {arm} observes arm {k}, whose observation must be a finite number, got {values[k]:g}")

@@ -235,7 +235,7 @@ class Policy(ServedAgent):
         n = 0 if budgets is None else len(budgets)
         if self.left is None or budgets is None or len(new_money) != n:
             raise BadParameter(f"budget must have one entry for each of the problem's {n} budgets, got {budget!r:.80}")
-        problem = dataclasses.replace(self.problem, budgets=budgets - self.left + new_money)  # with what was spent
+        problem = self.problem.replace(budgets=budgets - self.left + new_money)  # with what was spent
         new = self._changed(problem, self.t + horizon)
         new.left = new_money
         return new
@@ -261,7 +261,7 @@ class Policy(ServedAgent):
         check_training(environment, world, self.problem)
         if self.t == 0 and has_table_for(world.problem, self.problem):  # the scale is that of what it learns from
             names = self.problem.arm_names or world.problem.arm_names
-            self._start(dataclasses.replace(self.problem, arm_names=names, preparation=world.problem.preparation))
+            self._start(self.problem.replace(arm_names=names, preparation=world.problem.preparation))
         if Abilities.of(self._agent).shares_items and supports(world, SupportsWatch):
             world.watch(self._agent)
         rescaled = self._rows.rescaler(world.problem, environment.label)

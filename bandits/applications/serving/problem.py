@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
+from ...feedback_graph import FeedbackGraph
 from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...problem import Preparation, Source, lists_of
 from ...protocol import Context, Problem
@@ -19,11 +20,18 @@ from ...simulation.specs import Spec, plain
 _ARRAYS = ("noise_sd", "observation_sd", "arm_values", "looks", "prices", "budgets")
 _FIELDS = ("n_arms", "reward_range", "feedback", "n_options", "n_places", "lists", "arm_groups", *_ARRAYS)
 _FIGURES = ("mean", "sd", "low", "high")  # of a preparation
+_MOST_ARMS_AS_MATRIX = 256  # the feedback graph of more is kept as a list of edges
 
 
 def described(problem: Problem) -> dict[str, Any]:
     """The problem as plain data, with the features of one replication."""
-    facts = {name: plain(getattr(problem, name)) for name in _FIELDS}
+    facts: dict[str, Any] = {}
+    if problem.n_arms > _MOST_ARMS_AS_MATRIX and (graph := problem.feedback_graph) is not None:
+        facts["edges"] = plain({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
+        problem = problem.replace(observation_sd=None)
+    if problem.noise_is_nominal:
+        facts["noise_is_nominal"] = True
+    facts |= {name: plain(getattr(problem, name)) for name in _FIELDS}
     if problem.family is not None:
         facts |= {"family": problem.family, "family_parameter": plain(problem.family_parameter)}
     facts |= {name: plain(value) for name in ("n_items", "arm_names") if (value := getattr(problem, name)) is not None}
@@ -50,6 +58,8 @@ def described(problem: Problem) -> dict[str, Any]:
 def problem_of(facts: Mapping[str, Any]) -> Problem:
     """Read back what `described` returned."""
     fields = {name: _from_json(name, value) for name, value in facts.items() if name != "context"}
+    if "edges" in fields:
+        fields["observation_sd"] = FeedbackGraph.of_edges(fields["n_arms"], **fields.pop("edges"))
     if fields.get("lists") is not None:
         fields["lists"] = lists_of(fields["lists"], fields["n_arms"], fields["n_places"])
     context = facts.get("context")
@@ -112,6 +122,8 @@ def check(agent: Spec, problem: Problem) -> None:
             f"agent {agent.label}: a policy takes sleeping arms with each request. Leave absent out of the problem, "
             "and use act(absent=...)"
         )
+    if reason := problem.why_graph_is_uncertain:
+        raise UnsupportedProblem(f"agent {agent.label}: a policy needs a fixed feedback graph, but {reason}")
     if problem.n_arms < 1:
         raise BadParameter(f"a problem needs at least 1 arm, got n_arms={problem.n_arms}")
     if problem.n_items is not None and problem.n_items < 1:
@@ -128,8 +140,10 @@ def check(agent: Spec, problem: Problem) -> None:
         if places is None or longest > places:
             raise BadParameter(f"lists has slates of up to {longest} arms: set n_places={longest}, got {places}")
     for name, shape in (("noise_sd", (n,)), ("observation_sd", (n, n)), ("looks", (places,))):
-        if (value := getattr(problem, name)) is not None and np.shape(value) != shape:
-            raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {np.shape(value)}")
+        value = vars(problem)[name]  # as it was given: a sparse graph stays one
+        found = (value.n_arms,) * 2 if isinstance(value, FeedbackGraph) else np.shape(value)
+        if value is not None and found != shape:
+            raise BadParameter(f"{name} must have the shape {shape} for {n} arms, got {found}")
     for name in ("arm_names", "arm_values", "arm_groups", "prices"):
         if (value := getattr(problem, name)) is not None and len(value) != n:
             raise BadParameter(f"{name} must have an entry for each of {n} arms, got {len(value)}")
@@ -162,9 +176,12 @@ def check_training(environment: Spec, world: Any, problem: Problem) -> None:
             f"'{moved[0]}' is arm {theirs.index(moved[0])} of {environment.label}, and arm {mine.index(moved[0])} of "
             "the policy: train it on an environment with the same arms in the same order"
         )
-    shows = world.problem.observation_sd
-    expected = problem.observation_sd
-    if shows is not None and expected is not None and (np.isfinite(shows) != np.isfinite(expected)).any():
+    shows = world.problem.feedback_graph
+    expected = problem.feedback_graph
+    if shows is None or expected is None:
+        return
+    same_edges = np.array_equal(shows.start, expected.start) and np.array_equal(shows.seen, expected.seen)
+    if world.problem.why_graph_is_uncertain or not same_edges:
         raise BadParameter(
             f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
             "environment with the same graph"
@@ -174,4 +191,4 @@ def check_training(environment: Spec, world: Any, problem: Problem) -> None:
 def of_known_noise(problem: Problem) -> Problem:
     """The problem for agents that learn the noise level today: version 0.1.0 took half the width of the interval."""
     low, high = problem.reward_range or (0.0, 1.0)
-    return dataclasses.replace(problem, noise_sd=np.full(problem.n_arms, 0.5 * (high - low)))
+    return problem.replace(noise_sd=np.full(problem.n_arms, 0.5 * (high - low)))

@@ -188,7 +188,7 @@ def with_encoder(problem: Problem, encoder: Any) -> Problem:
     """The problem of a saved policy whose encoder is given anew: as a name, a folder or a function."""
     if problem.preparation is None or (table := problem.preparation()).encoder is None:
         raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
-    return dataclasses.replace(problem, preparation=dataclasses.replace(table, encoder=name_of(encoder)))
+    return problem.replace(preparation=dataclasses.replace(table, encoder=name_of(encoder)))
 
 
 def _standardised(table: Preparation, values: FloatArray) -> FloatArray:

@@ -11,6 +11,7 @@ from gymnasium import Space, spaces
 from ...errors import BadParameter, UsageError
 from ...interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, SupportsWatch, supports
 from ...numerics.streams import Streams
+from ...problem import SparseFeedback
 from ...protocol import Feedback, Problem, Traits
 from ...text.wording import shortened
 from ..loop import MIN_LANES
@@ -169,6 +170,8 @@ class Replications:
             info["observations"] = seen = feedback.observations[..., 0].copy()
             if self.problem.n_places is not None:  # NaN would differ from itself in Gymnasium's test of determinism
                 info |= {"observations": np.nan_to_num(seen), "observed": ~np.isnan(seen)}
+        if self.problem.why_graph_is_uncertain and isinstance(feedback, SparseFeedback) and feedback.lists is not None:
+            info["observed"] = np.isin(np.arange(self.problem.n_arms), [*feedback.lists.of_replication(0)])
         if feedback.costs is not None:
             info["costs"] = feedback.costs[..., 0].copy()
         return info

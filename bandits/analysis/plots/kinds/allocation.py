@@ -64,7 +64,7 @@ def draw_allocation(
     pulls = {facts.cell: opened.pulls(facts, at) for facts in cells}
     need_replications(any(map(len, pulls.values())))
     groups = {facts.environment: _groups(facts, at) for facts in cells}
-    missing = {facts.environment: _reason(facts) for facts in cells if not groups[facts.environment]}
+    missing = {facts.environment: why_no_allocation(facts) for facts in cells if not groups[facts.environment]}
     shown = [name for name, arms in groups.items() if arms]
     if not shown:
         raise NotLogged(f"there is no allocation to compare with: {not_shown(missing)}")
@@ -111,7 +111,7 @@ def _arm_name(facts: CellInfo, arm: int) -> str:
     return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 
 
-def _reason(facts: CellInfo) -> str:
+def why_no_allocation(facts: CellInfo) -> str:
     """The reason why an environment has no allocation to compare with."""
     if facts.bound is None:
         return "no bound is known"
