@@ -375,6 +375,9 @@ class Problem(Truth, Population, Rewards, Arms):
     horizon: int | None = None
     preparation: Callable[[], Preparation] | None = field(default=None, compare=False, repr=False)
 
+    if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
+        observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
+
     def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
         """Return a column of the table as it was before standardisation, for contexts (d, B).
 

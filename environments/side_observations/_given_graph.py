@@ -113,7 +113,7 @@ def _with_graphs(parameters: dict[str, Any], meanings: Collection[str]) -> dict[
 
 def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
     """Refuse noise levels of edges unless the graph lists as many pairs of arms."""
-    graph = parameters.get("graph")
+    graph: Any = parameters.get("graph")
     levels = parameters["edge_sd"]
     listed = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
     if not listed or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):

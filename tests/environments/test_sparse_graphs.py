@@ -80,7 +80,8 @@ def greedy():
     classes = {"dense_greedy": Greedy, "sparse_greedy": SparseGreedy}
     for name, cls in classes.items():
         register_agent(name)(cls)
-    return [*map(agent, classes), external_agent("plain_greedy", Plain)]
+    external_agent("plain_greedy", Plain)
+    return [agent(name) for name in (*classes, "plain_greedy")]
 
 
 def test_edges_in_any_order_become_rows():
