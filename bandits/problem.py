@@ -205,7 +205,7 @@ class _NoiseMatrix:
     """The field ``observation_sd``. It takes a matrix or a sparse graph, which becomes a matrix only if it is read."""
 
     def __set__(self, rewards: Rewards, given: FloatArray | FeedbackGraph | None) -> None:
-        vars(rewards)["observation_sd"] = None if isinstance(given, _NoiseMatrix) else given  # the field's default
+        vars(rewards)["observation_sd"] = given
 
     def __get__(self, rewards: Rewards | None, owner: type) -> FloatArray | None:
         if rewards is None:
@@ -256,7 +256,10 @@ class Rewards:
     reward_range: tuple[float, float] | None = None
     family: str | None = None
     family_parameter: float | None = None
-    observation_sd: _NoiseMatrix = field(default=_NoiseMatrix(), repr=False, compare=False)
+    if TYPE_CHECKING:
+        observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
+    else:  # as signatures show it; the descriptor is set below the class
+        observation_sd: FloatArray | FeedbackGraph | None = field(default=None, repr=False, compare=False)
     edge_probability: float = 1.0
     graph_at: Callable[[int], FeedbackGraph] | None = None
     noise_is_nominal: bool = False
@@ -300,6 +303,10 @@ class Rewards:
         if self.feedback_graph is None:
             return np.empty(0, dtype=np.int64)
         return np.flatnonzero(np.isinf(self.feedback_graph.own_sd))
+
+
+if not TYPE_CHECKING:
+    Rewards.observation_sd = _NoiseMatrix()
 
 
 @dataclass(frozen=True, kw_only=True)
