@@ -90,6 +90,9 @@ def draw_graph(
         if drawing.arms.size < graph.n_arms:
             notes.append(f"Of the {graph.n_arms:,} arms of {environment}, the {MOST_NODES} most played are drawn")
         most = max(values.max() for values in plays.values()) or 1.0
+        if most > (rounds := first.checkpoint(at)):  # with near ties; on that scale, no agent's plays would show
+            most = rounds
+            notes.append(f"On {environment} the bound asks for more plays than there are rounds: areas are cut off")
         for who, values in plays.items():
             colour = "0.25" if who == BOUND else bar_style(chosen.colour_order.index(who))["facecolor"]
             title = f"{who}: {number(values.sum(), 3)} plays"
@@ -130,10 +133,9 @@ def _laid_out(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays: lis
     edges = np.unique(np.sort(ends, axis=1), axis=0)
     network = networkx.empty_graph(arms.size)
     network.add_edges_from(edges.tolist())
-    if networkx.is_connected(network):
-        places = networkx.kamada_kawai_layout(network)
-    else:  # that layout needs a distance between all nodes
-        places = networkx.spring_layout(network, seed=0)
+    near = dict(networkx.shortest_path_length(network))
+    far = 1 + max(max(row.values()) for row in near.values())  # between components, which else fly apart
+    places = networkx.kamada_kawai_layout(network, {node: dict.fromkeys(near, far) | row for node, row in near.items()})
     position = np.array([places[node] for node in range(arms.size)])
     position = (position - position.min(axis=0)) / np.maximum(np.ptp(position, axis=0), 1e-9)
     names = facts.environment_parameters.get("arm_names")
@@ -148,7 +150,7 @@ def _draw_panel(panel: Any, drawing: _Drawing, plays: FloatArray, most: float, c
     position = drawing.position
     panel.add_collection(LineCollection(list(position[drawing.edges]), colors="0.8", linewidths=0.5, zorder=1.6))
     panel.scatter(*position.T, s=5, color="0.6", linewidths=0, zorder=2)
-    areas = _LARGEST_AREA * plays / most
+    areas = _LARGEST_AREA * np.minimum(plays / most, 1.0)
     panel.scatter(*position.T, s=areas, color=colour, alpha=0.75, edgecolors="white", linewidths=0.5, zorder=3)
     star = {"marker": "*", "s": 130, "color": "gold", "edgecolors": "black", "linewidths": 0.6}
     panel.scatter(*position[drawing.best].T, **star, zorder=4, label=_BEST)
