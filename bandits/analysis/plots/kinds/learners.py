@@ -88,13 +88,19 @@ def draw_learner_curves(
     regret = {facts.cell: _curves_of(chosen, facts) for facts in cells}
     cells = [facts for facts in cells if len(regret[facts.cell])]
     need_replications(cells)
-    titles = {facts.cell: f"{facts.agent} on {facts.environment}" for facts in cells}
+    groups = by_environment(cells)
+    if len(groups) == 1:
+        titles = {facts.cell: facts.agent for facts in cells}
+        notes = list(groups)
+    else:
+        titles = {facts.cell: f"{facts.agent} on {facts.environment}" for facts in cells}
+        notes = []
     n_bandits = 1 + max(max(facts.assignment, default=0) for facts in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]
     if not 1 < n_bandits <= len(current().colours):  # a legend would tell nothing apart
         names = []
     grid = Grid.of(list(titles.values()), names)
-    for here in by_environment(cells).values():
+    for here in groups.values():
         panels = [grid.panels[titles[facts.cell]] for facts in here]
         for facts, panel in zip(here, panels, strict=True):
             _draw_curves(panel, facts, regret[facts.cell].mean(axis=0))
@@ -105,7 +111,7 @@ def draw_learner_curves(
         for panel in panels:
             panel.set_ylim(limits.min() if log_y else 0, limits.max())
     most = max(map(len, regret.values()))
-    return grid.finish(f"Mean cumulative regret of each learner, over {count(most, 'replication')}")
+    return grid.finish(f"Mean cumulative regret of each learner, over {count(most, 'replication')}", notes)
 
 
 def _logged_per_learner(chosen: Log, kind: str) -> list[CellInfo]:
