@@ -14,13 +14,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.network import Design
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_at_least
 from .._policy import Family
 from ._population import required, reward_width
 
@@ -55,7 +55,7 @@ class Consensus(Family, ABC):
     _keeps_unshared_apart = True
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
-        check_at_least("r", r, 1, "it is the size of a peer group")
+        checks.at_least("r", r, 1, "it is the size of a peer group", optional=True)
         members = _peers(required(problem.design, "design"), r)
         network = required(problem.network, "network")
         self.mixer = network.mixer(members)

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import checks
 from bandits.network import Design, Network
 from bandits.protocol import BoolArray, IntArray
-
-from .._checks import check_at_least
 
 __all__ = ["contacts_of", "peer_groups"]
 
 
 def peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
     """The members of each learner's group, (N, r) or fewer columns, and warnings of small groups and extra links."""
-    check_at_least("r", r, 1, "it is the size of a peer group")
+    checks.at_least("r", r, 1, "it is the size of a peer group")
     most = int(design.group_size.max())
     fewest = int(design.group_size.min())
     remarks = []

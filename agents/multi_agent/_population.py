@@ -16,13 +16,13 @@ from typing import Any, TypeVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.kernels import HUGE, inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from .._checks import check_positive
 from .._policy import Family
 from ..stochastic.ucb1 import MAX_TABLE, inverse_roots
 
@@ -155,7 +155,7 @@ class ActiveArms(Family):
     plays_population = True
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, *, alpha: float) -> None:
-        check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
+        checks.positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         n_learners = required(problem.n_learners, "n_learners")
         self.alpha = alpha
         self.scale = reward_width(problem)

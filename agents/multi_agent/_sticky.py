@@ -17,11 +17,10 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.network import Design
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray
-
-from .._checks import check_within
 
 __all__ = ["Sticky", "active_lists", "miss_probability", "sticky_sets", "sticky_sizes"]
 
@@ -31,7 +30,7 @@ Sticky = Literal["oracle", "random", "global"]
 def sticky_sizes(design: Design, n_arms: int, sticky: Sticky, size: int | None, gamma: float) -> IntArray:
     """Arms in each learner's sticky set, (N,): the ``size`` that was given, or as many as ``sticky`` needs."""
     n_learners = design.rank.size
-    check_within("gamma", gamma, "(0, 1)", "it is a probability of failure")
+    checks.within("gamma", gamma, "(0, 1)", "it is a probability of failure")
     if size is not None:
         if not 1 <= size <= n_arms:
             raise ValueError(f"sticky_size must lie in 1..{n_arms}, got {size}")

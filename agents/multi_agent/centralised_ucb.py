@@ -18,12 +18,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ..stochastic.ucb1 import inverse_roots
 from ._population import absorb_slots, choose_slots, required, reward_width
 
@@ -45,7 +45,7 @@ class CentralisedUCB:
     shares_outside_network = True
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0, stagger: bool = False) -> None:
-        check_positive("alpha", alpha, "with alpha <= 0 UCB never explores")
+        checks.positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         self.alpha = alpha
         self.scale = reward_width(problem)
         self.stagger = stagger

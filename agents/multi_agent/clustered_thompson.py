@@ -32,12 +32,12 @@ from typing import Any, cast
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.wrappers.copies import Copies
 
-from .._checks import check_positive, check_within
 from ._clusters import borrow_all
 from ._mixture import MixtureThompson
 from ._population import required
@@ -75,10 +75,10 @@ class ClusteredThompson:
         growth: float = 1.12,
         republish: float = 1.5,
     ) -> None:
-        check_within("robust_weight", robust_weight, "(0, 1]", "it is a prior probability")
-        check_positive("first_phase", first_phase, "rounds count from 1")
-        check_within("growth", growth, "(1, 1000]", "phases must grow")
-        check_within("republish", republish, "[1, 1000]", "it is a ratio of pulls")
+        checks.within("robust_weight", robust_weight, "(0, 1]", "it is a prior probability")
+        checks.positive("first_phase", first_phase, "rounds count from 1")
+        checks.within("growth", growth, "(1, 1000]", "phases must grow")
+        checks.within("republish", republish, "[1, 1000]", "it is a ratio of pulls")
         self._network = required(problem.network, "network")
         n_learners = self._network.n_learners
         self._copies = Copies(MixtureThompson, problem, streams, n_learners)

@@ -24,12 +24,12 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_positive
 from ._consensus import Consensus
 
 __all__ = ["ConsensusUCB"]
@@ -55,7 +55,7 @@ class ConsensusUCB(Consensus):
         bonus: Literal["centralised", "coop"] = "centralised",
         **shared: Any,
     ) -> None:
-        check_positive("gamma", gamma, "with gamma <= 0 UCB never explores")
+        checks.positive("gamma", gamma, "with gamma <= 0 UCB never explores")
         super().__init__(problem, streams, **shared)
         self.gamma = gamma
         self._centrality = np.zeros(self.n.shape)

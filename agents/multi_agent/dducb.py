@@ -31,13 +31,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least, check_positive, check_within
 from ._consensus import Consensus, add_rewards
 from ._population import required
 
@@ -79,9 +79,9 @@ class DDUCB(Consensus):
         accelerated: bool | None = None,
         **shared: Any,
     ) -> None:
-        check_positive("eta", eta, "with eta <= 0 UCB never explores")
-        check_within("epsilon", epsilon, "(0, 1)", "it is a relative error")
-        check_at_least("steps", steps, 1)
+        checks.positive("eta", eta, "with eta <= 0 UCB never explores")
+        checks.within("epsilon", epsilon, "(0, 1)", "it is a relative error")
+        checks.at_least("steps", steps, 1, optional=True)
         super().__init__(problem, streams, **shared)
         network = required(problem.network, "network")
         reliable = network.reliable

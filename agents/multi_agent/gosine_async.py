@@ -16,13 +16,13 @@ import math
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import check_at_least
 from ._gossip import Gossip
 from ._phases import phase_end
 
@@ -65,7 +65,7 @@ class GosineAsync(Gossip):
         slack: float = 0.5,
         sticky_size: int | None = None,
     ) -> None:
-        check_at_least("slack", slack, 0)
+        checks.at_least("slack", slack, 0)
         super().__init__(problem, streams, alpha=alpha, beta=beta, sticky="global", sticky_size=sticky_size)
         self.slack = slack
         self._key = streams.agent.key

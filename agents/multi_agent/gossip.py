@@ -28,6 +28,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
@@ -35,7 +36,6 @@ from bandits.registry import register_agent
 from bandits.simulation.pairing import copies_of
 from bandits.simulation.specs import Spec
 
-from .._checks import check_positive, check_within
 from ._population import required
 from ._sticky import Sticky, miss_probability, sticky_sets, sticky_sizes
 
@@ -88,8 +88,8 @@ class GossipWrapper:
         sticky_size: int | None = None,
         gamma: float = 0.05,
     ) -> None:
-        check_positive("first_phase", first_phase, "rounds count from 1")
-        check_within("growth", growth, "(1, 1000]", "phases must grow")
+        checks.positive("first_phase", first_phase, "rounds count from 1")
+        checks.within("growth", growth, "(1, 1000]", "phases must grow")
         self.network = required(problem.network, "network")
         design = required(problem.design, "design")
         n_arms = problem.n_arms

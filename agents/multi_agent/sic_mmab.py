@@ -32,7 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._checks import known_horizon
+from .._requirements import known_horizon
 from ..stochastic._rewards import need_unit_interval
 from ._population import players_who_collide
 

@@ -20,13 +20,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import within
 from ..combinatorial._places import bernoulli_means, multiple_plays_bound, uniforms_of_places
 
 __all__ = ["Channels"]
@@ -59,7 +59,7 @@ class Channels(BaseEnvironment):
         prior: str | None = None,
     ) -> None:
         self.means = bernoulli_means(streams, means, n_arms, prior)
-        within("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
+        checks.whole("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
         self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
         self._noise = streams.reward
         self._draws = empty((n_players, streams.size))

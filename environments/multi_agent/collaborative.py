@@ -32,6 +32,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import checks
 from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
 from bandits.io.graphs.graph import describe, numbered
 from bandits.network import Design, Network
@@ -44,7 +45,6 @@ from bandits.protocol import Abilities, BoolArray, Bound, Feedback, FloatArray, 
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._checks import at_least, implied, matrix
 from ..stochastic.bernoulli import bernoulli_lai_robbins
 from ..stochastic.gaussian import gaussian_lai_robbins
 from ._gossip_matrix import gossip_matrix, resolve
@@ -208,15 +208,15 @@ class Collaborative(BaseEnvironment):
         else:
             self.means = _given_means(means, n_bandits, n_arms, rewards)
         self.bandit = _assignment(assignment, n_learners, self.means.shape[0])
-        at_least("sd", sd, 0)
-        at_least("delay", delay, 0)
+        checks.at_least("sd", sd, 0)
+        checks.at_least("delay", delay, 0)
         if not 0 <= loss <= 1:
             raise ValueError(f"loss must lie in [0, 1], got {loss}")
         if budget is not None:
-            at_least("budget", budget, 0)
+            checks.at_least("budget", budget, 0)
         _check_periods(n_learners, away, splits)
         if peers is not None:
-            at_least("peers", peers, 1)
+            checks.at_least("peers", peers, 1)
         n_arms = self.means.shape[1]
         self.gossip = gossip_matrix(network, self.bandit, edge_probability, streams.seed, connect_bandits)
         self.note = None if isinstance(network, str) else _network_note(self.gossip)
@@ -402,7 +402,7 @@ def _check_instance(instance: str, means: Any, spread: float | None, rewards: st
         return
     if instance != "similar":
         raise ValueError(f"spread={spread} applies only to instance='similar': leave it out")
-    at_least("spread", spread, 0)
+    checks.at_least("spread", spread, 0)
     if rewards == "bernoulli" and spread > 0.1:
         raise ValueError(f"spread must be at most 0.1, got {spread}: the mean of a Bernoulli arm lies in [0, 1]")
 
@@ -412,8 +412,8 @@ def _named_means(instance: str, n_bandits: int | None, n_arms: int | None, sprea
     n_bandits = 4 if n_bandits is None else n_bandits
     n_arms = 40 if n_arms is None else n_arms
     if instance == "similar":
-        at_least("n_bandits", n_bandits, 1)
-        at_least("n_arms", n_arms, 1)
+        checks.at_least("n_bandits", n_bandits, 1)
+        checks.at_least("n_arms", n_arms, 1)
         return _similar_means(n_bandits, n_arms, 0.05 if spread is None else spread)
     if n_bandits < 1 or n_arms < n_bandits:
         raise ValueError(f"n_arms ({n_arms}) must be at least n_bandits ({n_bandits}), which must be at least 1")
@@ -434,9 +434,9 @@ def _given_means(
     means: Sequence[Sequence[float]], n_bandits: int | None, n_arms: int | None, rewards: str
 ) -> FloatArray:
     """Means (M, K), checked."""
-    rows = matrix("means", means, "bandit", "arm")
-    implied("n_bandits", n_bandits, rows.shape[0], "means")
-    implied("n_arms", n_arms, rows.shape[1], "means")
+    rows = checks.matrix("means", means, "bandit", "arm")
+    checks.implied("n_bandits", n_bandits, rows.shape[0], "means")
+    checks.implied("n_arms", n_arms, rows.shape[1], "means")
     if rewards == "bernoulli":
         for m, k in np.argwhere((rows < 0) | (rows > 1)):
             raise ValueError(f"means[{m}][{k}] = {rows[m, k]:g}: the mean of a Bernoulli arm lies in [0, 1]")
