@@ -29,7 +29,7 @@ def nanoseconds(where: Spec, who: Spec, replications: int) -> float:
 
 
 def main(names: list[str]) -> None:
-    """Print a row for each agent."""
+    """Print a row for each agent, and the time of `clustered_thompson`."""
     lone, team = environment("bernoulli", means=reference_means(4, 40)[0]), environment("collaborative")
     print(f"{'agent':<20}{'alone':>8}{'independent':>13}{'gossip':>8}")
     for name in names:
@@ -37,6 +37,7 @@ def main(names: list[str]) -> None:
         copies = nanoseconds(team, agent(name), LANES // LEARNERS)
         gossip = nanoseconds(team, agent("gossip", learner=name), LANES // LEARNERS)
         print(f"{name:<20}{alone:>8.0f}{copies:>13.0f}{gossip:>8.0f}", flush=True)
+    print(f"clustered_thompson: {nanoseconds(team, agent('clustered_thompson'), LANES // LEARNERS):.0f}")
 
 
 if __name__ == "__main__":

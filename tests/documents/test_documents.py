@@ -33,8 +33,7 @@ SMALLER = {  # what these pages do in minutes, in seconds
         "bandits run side_observations_quick": "bandits run side_observations_quick --smoke"
     },
     snippets.ROOT / "docs/multi-agent.md": {
-        "--horizon 64000": "--smoke --horizon 60",
-        "bandits run collaborative_scaling": "bandits run collaborative_scaling --smoke --horizon 20",
+        "bandits run collaborative_robustness": "bandits run collaborative_robustness --smoke --backend serial"
     },
     snippets.ROOT / "docs/diffusion.md": {
         "results/ddpm --report": "results/ddpm --only box --replications 2 --set '*.steps=2'",
