@@ -102,12 +102,12 @@ def bench(
         Option("--neural", help="Measure neural jobs: seeds per second in a batch, and one seed at a time."),
     ] = False,
     many_arms: Annotated[bool, Option("--many-arms", help="Measure agents with 250, 1,000 and 4,000 arms.")] = False,
-    graphs: Annotated[
-        bool, Option("--graphs", help="Measure time and memory on sparse feedback graphs of 5,000 and 50,000 arms.")
-    ] = False,
     agents: Annotated[list[str], Option(metavar="NAME,...", help="With --many-arms or --graphs: these agents.")] = [],
     device: Device = "auto",
     as_json: AsJson = False,
+    graphs: Annotated[
+        bool, Option("--graphs", help="Measure time and memory on sparse feedback graphs of 5,000 and 50,000 arms.")
+    ] = False,
 ) -> None:
     """Benchmark the engine on this machine.
 
