@@ -6,7 +6,7 @@ other simple one beat when we tried them. All agents have their defaults. ``make
 The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
 everywhere: Thompson sampling is enough on most small feedback graphs, clustering needs learners who share a bandit, and
 LinUCB with a tuned ``alpha`` comes close to the self-tuning one. On wheels with a narrower rim, that one sometimes
-misses a large reward for good. The page of each setting has more results.
+misses a large reward for thousands of rounds. The page of each setting has more results.
 """
 
 from __future__ import annotations
