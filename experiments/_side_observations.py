@@ -66,6 +66,7 @@ RANDOM_FAMILY = [
 AGENTS = [
     agent("lp_tracking"),
     agent("lp_thompson"),
+    agent("information_index"),
     agent("ossb"),
     agent("wgs"),
     agent("atsidakou"),

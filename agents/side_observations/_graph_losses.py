@@ -16,12 +16,14 @@ from functools import cache
 
 import numpy as np
 
+from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ..adversarial._adversarial import DrawnArm, add_estimate
 from ..stochastic._rewards import need_unit_interval
+from ._side_information import Edges
 
 __all__ = ["GraphLossEstimator", "dominating_set", "independence_number"]
 
@@ -30,19 +32,15 @@ _EXACT = 32  # arms up to which the search for an independent set is exhaustive
 
 
 @kernel
-def add_estimates(seen_by: BoolArray, p: FloatArray, action: IntArray, seen: FloatArray, loss_sum: FloatArray) -> None:
-    """Add the estimates of one round; seen_by (K, K) has a row for each arm that is seen, the others are (K, B)."""
-    n_arms, size = p.shape
-    observed = np.empty(size)
-    for j in range(n_arms):
-        observed.fill(0.0)
-        for i in range(n_arms):
-            if seen_by[j, i]:
-                for b in range(size):
-                    observed[b] += p[i, b]
-        for b in range(size):
-            if seen_by[j, unsigned(action[b])]:
-                loss_sum[j, b] += (1.0 - seen[j, b]) / observed[b]
+def add_estimates(observers: Edges, p: FloatArray, revealed: Revealed, loss_sum: FloatArray) -> None:
+    """Add the estimates of one round; ``p`` and ``loss_sum`` are (K, B)."""
+    for b in range(revealed.count.size):
+        for n in range(revealed.count[b]):
+            j = revealed.arms[n, b]
+            observed = 0.0
+            for edge in range(observers.start[j], observers.start[j + 1]):
+                observed += p[unsigned(observers.end[unsigned(edge)]), b]
+            loss_sum[j, b] += (1.0 - revealed.values[n, b]) / observed
 
 
 class GraphLossEstimator(DrawnArm):
@@ -56,35 +54,45 @@ class GraphLossEstimator(DrawnArm):
     uses_horizon = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        if problem.observation_sd is None:
+        graph = problem.feedback_graph
+        if graph is None:
             need_unit_interval(problem)
-            self._sees = np.eye(problem.n_arms, dtype=np.bool_)
-        else:
-            self._sees = np.isfinite(problem.observation_sd)
+            arms = np.arange(problem.n_arms)
+            graph = FeedbackGraph.of_edges(problem.n_arms, arms, arms, 0.5)
+        self._graph = graph
+        self._problem = problem
         super().__init__(problem, streams)
         self.loss_sum = np.zeros(self.p.shape)
-        self._seen_by = np.ascontiguousarray(self._sees.T)
+        self._observers = Edges.by_observed(graph)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        if feedback.observations is None:
+        if not self._problem.has_side_observations:
             add_estimate(self.loss_sum, self.p, 0.0, action, feedback.reward)
         else:
-            add_estimates(self._seen_by, self.p, action, feedback.observations, self.loss_sum)
+            add_estimates(self._observers, self.p, feedback.revealed(self._problem, action), self.loss_sum)
 
 
-def independence_number(sees: BoolArray) -> int:
+def independence_number(graph: FeedbackGraph) -> int:
     """Size of the largest set of arms of which none observes another.
 
     The problem is NP-hard. While more than 32 arms are left, one of least degree is taken without a search, so on
     large graphs the result may be too small.
     """
-    joined = sees | sees.T | np.eye(len(sees), dtype=np.bool_)
+    arms = np.arange(graph.n_arms)
+    ends = np.concatenate([graph.played, graph.seen, arms]), np.concatenate([graph.seen, graph.played, arms])
+    joined = FeedbackGraph.of_edges(graph.n_arms, *ends, sd=1.0)  # undirected, with all self-loops
+    degrees = joined.degrees.astype(np.float64)  # among the arms that are left; infinite for the others
+    n_left = graph.n_arms
     taken = 0
-    while len(joined) > _EXACT:
-        left = ~joined[joined.sum(axis=1).argmin()]
-        joined = joined[np.ix_(left, left)]
-        taken = taken + 1
-    near = [frozenset(np.flatnonzero(row).tolist()) for row in joined]
+    while n_left > _EXACT:
+        taken += 1
+        for arm in joined.seen[joined.edges_of(int(degrees.argmin()))]:
+            if degrees[arm] < np.inf:
+                degrees[arm] = np.inf
+                degrees[joined.seen[joined.edges_of(arm)]] -= 1.0
+                n_left -= 1
+    left = frozenset(np.flatnonzero(degrees < np.inf).tolist())
+    near = {arm: left.intersection(joined.seen[joined.edges_of(arm)].tolist()) for arm in left}
 
     @cache
     def largest(arms: frozenset[int]) -> int:
@@ -92,14 +100,15 @@ def independence_number(sees: BoolArray) -> int:
         choices = min((near[arm] & arms for arm in arms), key=len, default=())
         return max((1 + largest(arms - near[arm]) for arm in choices), default=0)
 
-    return taken + largest(frozenset(range(len(joined))))
+    return taken + largest(left)
 
 
-def dominating_set(sees: BoolArray, targets: BoolArray) -> list[int]:
+def dominating_set(graph: FeedbackGraph, targets: BoolArray) -> list[int]:
     """Arms that together observe the targets (K,), chosen greedily: at most ``1 + ln K`` times the fewest."""
     chosen = []
     left = targets.copy()
+    played = graph.played
     while left.any():
-        chosen.append(int(sees[:, left].sum(axis=1).argmax()))
-        left &= ~sees[chosen[-1]]
+        chosen.append(int(np.bincount(played[left[graph.seen]]).argmax()))
+        left[graph.seen[graph.edges_of(chosen[-1])]] = False
     return chosen

@@ -1,4 +1,4 @@
-"""Base of agents with side observations: the feedback graph, pooled estimates, and the initial rounds.
+"""Base of agents with side observations: pooled estimates, after an opening that observes every arm.
 
 Every observation of an arm counts, whichever arm was played. With a fixed weight ``w[i, j]`` of what playing i shows
 of j (0 if nothing), each lane keeps for every arm j
@@ -14,91 +14,26 @@ A problem without side information but with Gaussian rewards of known noise coun
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, ClassVar, TypeVar
 
 import numpy as np
 
-from bandits.errors import UnsupportedProblem
+from bandits.feedback_graph import Revealed
 from bandits.numerics.arrays import full, zeros
-from bandits.numerics.kernels import HUGE, inverse_root, kernel, unsigned
+from bandits.numerics.kernels import HUGE, inline, inverse_root, kernel, unsigned
 from bandits.numerics.streams import Streams
+from bandits.problem import SparseFeedback
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy, Tie
+from ._opening import greedy_opening, observe_missed_arms, opening_by_number
+from ._side_information import SideInformation, precision_of, precisions, tie_breakers
 
-__all__ = ["PooledPolicy", "SideInformation"]
+__all__ = ["PooledPolicy", "SideInformation", "is_overpaid", "keeps_version_1"]
 
+Pooled = TypeVar("Pooled", bound="type[PooledPolicy]")
 
-class SideInformation:
-    """The feedback graph and precisions, derived from the noise matrix.
-
-    Attributes:
-        sigma: Standard deviations (K, K), row the arm that is played, column the arm that is seen.
-        sees: The edges of the feedback graph, where sigma is finite, bool (K, K).
-        precision: ``sigma^-2``, 0 where nothing is seen, at most 1e150 (for no noise at all).
-        visible: Arms that some arm sees, bool (K,). The others cannot be estimated.
-        blind: Visible arms that do not see themselves, bool (K,).
-        best_observer: For each arm the one that sees it with the least noise, the lowest of equals, (K,).
-        cover: Arms to play first, so that every visible arm is seen: while some arm was not, the best observer
-            of the lowest such arm.
-
-    Raises:
-        UnsupportedProblem: Neither side information nor Gaussian rewards of known noise.
-    """
-
-    def __init__(self, problem: Problem) -> None:
-        self.sigma = _sigma(problem)
-        self.sees = np.isfinite(self.sigma)
-        self.precision = _precision(self.sigma)
-        self.visible = np.asarray(self.sees.any(axis=0))
-        self.blind: BoolArray = self.visible & ~np.diag(self.sees)
-        self.best_observer: IntArray = self.precision.argmax(axis=0).astype(np.int64)
-        self.cover = self._cover()
-
-    def _cover(self) -> list[int]:
-        seen = ~self.visible
-        cover = []
-        while not seen.all():
-            arm = int(self.best_observer[seen.argmin()])
-            cover.append(arm)
-            seen |= self.sees[arm]
-        return cover
-
-    def covering_plays(self) -> FloatArray:
-        """Fractional plays ``z >= 0`` of least sum that show every visible arm at least once, shape (K,).
-
-            min sum of z[i]    such that    sum of z[i] over the i that see j >= 1    for every visible j
-
-        The least sum is the fractional domination number of the graph: 1 for a star, the number of cliques for disjoint
-        cliques, n / 3 for a cycle of n arms. The optimum may not be unique; then z is the solver's choice.
-        """
-        from scipy.optimize import linprog
-
-        if not self.visible.any():
-            return np.zeros(len(self.sees))
-        seen_by = self.sees.T[self.visible].astype(np.float64)
-        solution = linprog(np.ones(len(self.sees)), A_ub=-seen_by, b_ub=-np.ones(len(seen_by)))
-        assert solution.success, solution.message  # z = 1 is feasible, and 0 a bound
-        plays: FloatArray = np.round(solution.x, 12)
-        return plays
-
-
-def _sigma(problem: Problem) -> FloatArray:
-    if problem.observation_sd is not None:
-        return problem.observation_sd
-    if problem.noise_sd is None:
-        raise UnsupportedProblem(
-            "needs side observations or Gaussian rewards of known noise: "
-            "use the environment gaussian_side_observations or gaussian"
-        )
-    return np.where(np.eye(problem.n_arms, dtype=np.bool_), problem.noise_sd, np.inf)
-
-
-def _precision(sigma: FloatArray) -> FloatArray:
-    """``sigma^-2`` where sigma is finite, between 1 / HUGE and HUGE; 0 elsewhere."""
-    with np.errstate(divide="ignore", over="ignore", under="ignore"):
-        precision: FloatArray = np.where(np.isfinite(sigma), np.clip(sigma**-2.0, 1.0 / HUGE, HUGE), 0.0)
-    return precision
+_FEW_ARMS = 64  # up to here, a vectorised pass over all arms is as fast as following each replication's edges
 
 
 @kernel
@@ -136,6 +71,48 @@ def absorb_seen(
             absorb_arm(weight, seen[k], information[k], mean[k], width[k])
 
 
+@inline
+def absorb_one(
+    arm: int, b: int, weight: float, value: float, information: FloatArray, mean: FloatArray, width: FloatArray
+) -> None:
+    """Add one observation to the weighted mean of an arm in lane b, with the arithmetic of `absorb_arm`."""
+    information[arm, b] += weight
+    root = inverse_root(information[arm, b])
+    width[arm, b] = root
+    mean[arm, b] += weight * root * root * (value - mean[arm, b])
+
+
+@kernel
+def absorb_revealed(
+    start: IntArray,
+    seen: IntArray,
+    weights: FloatArray,
+    action: IntArray,
+    revealed: Revealed,
+    information: FloatArray,
+    mean: FloatArray,
+    width: FloatArray,
+) -> None:
+    """Absorb the observations of a round, with the weights (E,) of the edges of a graph in sparse rows."""
+    for b in range(action.size):
+        edge = start[unsigned(action[b])]
+        last = start[unsigned(action[b] + 1)] - 1
+        for n in range(revealed.count[b]):
+            arm = revealed.arms[n, b]
+            while edge < last and seen[edge] != arm:  # skip the edges that did not fire
+                edge += 1
+            absorb_one(unsigned(arm), b, weights[edge], revealed.values[n, b], information, mean, width)
+
+
+@kernel
+def absorb_by_precision(revealed: Revealed, information: FloatArray, mean: FloatArray, width: FloatArray) -> None:
+    """Absorb the observations of a round on a time-varying graph, each with the precision that it came with."""
+    for b in range(revealed.count.size):
+        for n in range(revealed.count[b]):
+            weight = precision_of(revealed.sd[n, b])
+            absorb_one(unsigned(revealed.arms[n, b]), b, weight, revealed.values[n, b], information, mean, width)
+
+
 @kernel
 def absorb_own(
     weights: FloatArray,
@@ -148,54 +125,130 @@ def absorb_own(
     """Absorb the reward of the arm that was played, where nothing else is seen."""
     for b in range(action.size):
         a = unsigned(action[b])
-        information[a, b] += weights[a]
-        root = inverse_root(information[a, b])
-        width[a, b] = root
-        mean[a, b] += weights[a] * root * root * (reward[b] - mean[a, b])
+        absorb_one(a, b, weights[a], reward[b], information, mean, width)
+
+
+@inline
+def is_overpaid(plays: float, cost: float, width: float, t: int) -> bool:
+    """Whether exploration has cost more than the doubt that remains could have cost in all t rounds.
+
+    Two arms that do not observe themselves may be equally good, and then no number of plays of their observer tells
+    them apart. ``plays`` of it have each cost ``cost``, and the wrong choice loses about ``width`` in a round. As width
+    falls with the root of the plays, this test stops them at the order of t^(2/3).
+    """
+    return plays * cost > t * width
 
 
 class PooledPolicy(ScorePolicy):
     """Base class of agents whose estimates pool all side observations.
 
     Attributes:
-        side: The feedback graph and its noise matrix.
+        side: The feedback graph.
         information: Sums of weights, shape (K, B).
         mean: Weighted means of the observations, shape (K, B); hugely negative for an arm that no arm observes.
         width: ``1 / sqrt(information)``, shape (K, B); 0 for an arm that no arm observes.
     """
 
     learns_from = ("reward", "observations")
+    reads_revealed = True
+    former_versions: ClassVar[dict[int, type]]
+    _version = 2
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
         super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
-        self.n_arms, shape = problem.n_arms, (problem.n_arms, streams.size)
+        self.n_arms = problem.n_arms
+        shape = (problem.n_arms, streams.size)
         self.information = zeros(shape)
         self.mean = zeros(shape)
         self.width = full(shape, 1e100)
         self.mean[~self.side.visible] = -HUGE
         self.width[~self.side.visible] = 0.0
-        weights = self.weigh()
-        self._weights = np.ascontiguousarray(weights.T)
-        self._own_weights = np.diag(weights).copy()
+        self._prepare_weights()
+        self._in_opening = np.zeros(streams.size, dtype=np.bool_)
+        self._opening_goes_on = True
+        self._edges_may_fail = problem.why_graph_is_uncertain is not None
+        if self._version == 1:
+            self._priority = np.zeros(shape)
+            self._opening = opening_by_number(self.side, streams.size)
+        else:
+            self._priority = tie_breakers(streams, problem.n_arms)
+            self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
+            self._opening = greedy_opening(self.side, self._priority)
+        self._best_observer = self.side.best_observers(self._priority)
+
+    def _prepare_weights(self) -> None:
+        """Keep the weights in the forms that the kernels read: by edge, by arm, and with few arms as a matrix."""
+        graph = self.side.graph
+        if type(self).weigh is PooledPolicy.weigh:
+            self._edge_weights = self.weigh_edges()
+        else:
+            self._edge_weights = self.weigh()[graph.played, graph.seen]
+        loops = graph.played == graph.seen
+        self._own_weights = np.zeros(self.n_arms)
+        self._own_weights[graph.seen[loops]] = self._edge_weights[loops]
+        self._weights = None
+        if self.n_arms <= _FEW_ARMS and self._problem.why_graph_is_uncertain is None:
+            self._weights = np.ascontiguousarray(self.side.matrix(self._edge_weights).T)
+
+    def weigh_edges(self) -> FloatArray:
+        """Return the weight in the pooled means of an observation along each edge, (E,): its precision."""
+        return precisions(self.side.graph.sd)
 
     def weigh(self) -> FloatArray:
-        """Return the weight of each observation in the pooled means, (K, K): its precision."""
-        return self.side.precision
+        """Return `weigh_edges` as a matrix (K, K). A subclass may override either."""
+        return self.side.matrix(self.weigh_edges())
 
     def choose(self, t: int) -> IntArray:
         """Choose one arm per replication once every visible arm was seen: int64, shape (B,)."""
         raise TypeError(f"{type(self).__name__} does not define choose(t)")
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        if t <= len(self.side.cover):
-            self._action.fill(self.side.cover[t - 1])
-            return self._action
-        return self.choose(t)
+        plays = self._opening_plays(t)
+        self._opening_goes_on = plays is not None
+        if plays is None:
+            return self.choose(t)
+        np.greater_equal(plays, 0, out=self._in_opening)
+        action = self._action if self._in_opening.all() else self.choose(t)
+        np.copyto(action, plays, where=self._in_opening)
+        return action
+
+    def _opening_plays(self, t: int) -> IntArray | None:
+        """Return the arms of the lanes that are in their opening, and -1 for the others, (B,); None if all are past it.
+
+        Openings differ in length, so `choose` may be called while some lanes are in theirs. It must leave no trace in
+        those, which ``_in_opening`` marks while ``_opening_goes_on``: else a lane would depend on its batch.
+        """
+        plays: IntArray | None = self._opening[t - 1] if t <= len(self._opening) else None
+        if self._edges_may_fail:
+            plays = np.full(self._action.size, -1) if plays is None else plays.copy()
+            observe_missed_arms(self.information, self.side.visible, self._best_observer, self._priority, plays)
+        return plays
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         state = self.information, self.mean, self.width
-        if feedback.observations is None:
+        problem = self._problem
+        if not problem.has_side_observations:
+            absorb_own(self._own_weights, action, feedback.reward, *state)
+        elif problem.graph_at is not None:
+            absorb_by_precision(feedback.revealed(problem, action), *state)
+        elif self._weights is None or isinstance(feedback, SparseFeedback):
+            graph = self.side.graph
+            revealed = feedback.revealed(problem, action)
+            absorb_revealed(graph.start, graph.seen, self._edge_weights, action, revealed, *state)
+        elif feedback.observations is None:
             absorb_own(self._own_weights, action, feedback.reward, *state)
         else:
             absorb_seen(self._weights, self.side.visible, action, feedback.observations, *state)
+
+
+def keeps_version_1(cls: Pooled) -> Pooled:
+    """Give an agent a subclass for version 1, with which stored runs and saved policies go on.
+
+    Version 1 opens with the best observer of the lowest arm not yet seen, and takes the lowest of equal observers.
+    """
+    attributes = {"_version": 1, "__module__": cls.__module__, "__qualname__": f"{cls.__qualname__}._Version1"}
+    former = type("_Version1", (cls,), attributes | {"__doc__": cls.__doc__})
+    cls._Version1 = former  # type: ignore[attr-defined]  # where pickle looks for it
+    cls.former_versions = {1: former}
+    return cls

@@ -11,6 +11,8 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.information_lp import Kind, WarmSimplex
 
 from ._pooled import PooledPolicy
+from ._side_information import warn_of_dense_cost
+from ._sparse_program import SparseSolver
 
 __all__ = ["BoolArray", "ProgramPolicy"]
 
@@ -37,11 +39,18 @@ class ProgramPolicy(PooledPolicy):
         shape = self.mean.shape
         self.pulls = np.zeros(shape, dtype=np.int64)
         self.allocation = np.zeros(shape)
-        self.solver = WarmSimplex(self.side.precision, streams.size, gap_floor=gap_floor, kind=self.program)
+        self.solver = self._new_solver(gap_floor)
         self._some_unseen = bool(self.side.visible.any() and not self.side.visible.all())
 
+    def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
+        """Return the solver of the programs: a dense one, which is fast enough to be exact in every round."""
+        warn_of_dense_cost(self.n_arms, "solving the LP in each replication", shared=8, per_replication=3)
+        return WarmSimplex(self.side.precision, self._action.size, gap_floor=gap_floor, kind=self.program)
+
     def solve(self, lanes: IntArray) -> None:
-        """Bring the allocation of the listed lanes up to date."""
+        """Bring the allocation of the listed lanes up to date, except for those in their opening."""
+        if self._opening_goes_on:
+            lanes = lanes[~self._in_opening[lanes]]
         self.solver.solve(self._estimates(), lanes, self.allocation)
 
     def _estimates(self) -> FloatArray:

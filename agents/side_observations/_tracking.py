@@ -30,6 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ._program import ProgramPolicy
+from ._side_information import comes_before
 
 __all__ = ["TrackingPolicy"]
 
@@ -44,6 +45,7 @@ def force(
     information: FloatArray,
     per_look: FloatArray,
     best_observer: IntArray,
+    priority: FloatArray,
     explored: IntArray,
     exploring: IntArray,
     action: IntArray,
@@ -70,10 +72,10 @@ def force(
         least = np.inf
         for j in range(n_arms):
             looks = information[j, lane] * per_look[j]
-            if looks < least:
+            if comes_before(looks, least, priority, j, weakest, lane):
                 weakest, least = j, looks
         if least < asked[s]:
-            action[lane] = best_observer[weakest]
+            action[lane] = best_observer[weakest, lane]
         else:
             lanes[left] = lane
             left += 1
@@ -90,6 +92,7 @@ def track(
     width: FloatArray,
     mute: BoolArray,
     best_observer: IntArray,
+    priority: FloatArray,
     action: IntArray,
 ) -> None:
     """Play the least pulled arm among those behind their allocation, and the leader unless it is mute."""
@@ -101,8 +104,12 @@ def track(
         for i in range(n_arms):
             wanted = allocation[i, b]
             behind = i != lead and wanted > _NOTHING and pulls[i, b] < wanted * budget
-            if behind and (arm < 0 or pulls[i, b] < pulls[arm, b]):
+            if not behind:
+                continue
+            if arm < 0 or pulls[i, b] < pulls[arm, b]:
                 arm = i
+            elif arm != lead and pulls[i, b] == pulls[arm, b]:
+                arm = i if priority[i, b] > priority[arm, b] else arm
         if arm < 0:
             rival = -1
             least = np.inf
@@ -112,7 +119,7 @@ def track(
                 if j != lead and (rival < 0 or clearness < least):
                     rival, least = j, clearness
             less_known = rival if width[rival, b] > width[lead, b] else lead
-            arm = best_observer[less_known]
+            arm = best_observer[less_known, b]
         action[b] = arm
 
 
@@ -140,9 +147,9 @@ class TrackingPolicy(ProgramPolicy):
         size = streams.size
         self.explored = np.zeros(size, dtype=np.int64)
         self._exploring = np.zeros(size, dtype=np.int64)
-        self._mute = self.side.sees.sum(axis=1) == 0  # arms that show nothing
+        self._mute = self.side.graph.degrees == 0  # arms that show nothing
         with np.errstate(divide="ignore"):
-            self._per_look = 1.0 / self.side.precision.max(axis=0)
+            self._per_look = 1.0 / self.side.best_precision
         self._all = np.arange(size)
         self._certain = np.empty(size, dtype=np.bool_)
 
@@ -155,16 +162,17 @@ class TrackingPolicy(ProgramPolicy):
         raise TypeError(f"{type(self).__name__} does not define certify(budget, leader, certain)")
 
     def choose(self, t: int) -> IntArray:
-        side = self.side
         action = self._action
         budget = self.budget(t)
         argmax(self.mean, action, self._best)
         self.certify(budget, action, self._certain)
-        seen = self.information, self._per_look, side.best_observer, self.explored, self._exploring
+        if self._opening_goes_on:
+            self._certain |= self._in_opening  # so that these rounds do not count as exploration
+        seen = self.information, self._per_look, self._best_observer, self._priority, self.explored, self._exploring
         lanes = force(self._certain, self.a, self.b, *seen, action)
         if lanes.size or self.always_solve:
             self.solve(self._all if self.always_solve else lanes)
-            state = self.pulls, self.mean, self.width, self._mute, side.best_observer
+            state = self.pulls, self.mean, self.width, self._mute, self._best_observer, self._priority
             track(lanes, budget, self.allocation, *state, action)
         return action
 

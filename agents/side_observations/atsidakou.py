@@ -32,13 +32,15 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 from .wgs import seen_enough
 
 __all__ = ["Atsidakou"]
 
 
-@register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text")
+@register_agent("atsidakou", source="Atsidakou et al. (2022), as recalled, not checked against the text", version=2)
+@keeps_version_1
 class Atsidakou(TrackingPolicy):
     """LP-based algorithm of Atsidakou et al., as recalled: within ``4 alpha`` times the lower bound.
 

@@ -8,8 +8,7 @@ least sum that observe every arm once. In round t the agent explores with probab
 playing arm i with probability ``z[i] / Z``, and otherwise plays the arm with the largest mean. The regret is
 O(Z log T) if d is at most the smallest gap and c is large enough (5 for rewards in [0, 1]).
 
-Differences from [1]: means are precision-weighted; the first rounds observe every arm once, through its best observer
-(the arm that observes it with the least noise).
+Differences from [1]: means are precision-weighted; the first rounds observe every arm once.
 
 Provenance: written from general knowledge of [1], not from its text.
 
@@ -28,7 +27,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, keeps_version_1
 
 __all__ = ["EpsilonGreedyLP"]
 
@@ -47,7 +46,8 @@ def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action:
             action[b] = arm
 
 
-@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)")
+@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=2)
+@keeps_version_1
 class EpsilonGreedyLP(PooledPolicy):
     """Epsilon-greedy-LP: explores on a fractional dominating set of the feedback graph.
 
@@ -57,6 +57,7 @@ class EpsilonGreedyLP(PooledPolicy):
             other noise, multiply 5 by four times the variance.
     """
 
+    reads_revealed = False  # its cover counts on every edge
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
 
     def __init__(self, problem: Problem, streams: Streams, *, d: float, c: float = 5.0, tie: Tie = "first") -> None:

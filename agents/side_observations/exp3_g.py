@@ -54,17 +54,19 @@ class Exp3G(GraphLossEstimator):
         checks.within("gamma", gamma, "(0, 1]", "it is the share of exploration", optional=True)
         checks.positive("eta", eta, "leave it out for the rate of the proof", optional=True)
         super().__init__(problem, streams)
-        sees, n_arms = self._sees, problem.n_arms
-        for arm in np.flatnonzero(~sees.any(axis=0)):
+        graph = self._graph
+        n_arms = problem.n_arms
+        n_observers = np.bincount(graph.seen, minlength=n_arms)
+        for arm in np.flatnonzero(n_observers == 0):
             raise UnsupportedProblem(f"needs an observable graph, but no arm observes arm {arm}: add an edge to it")
-        weak = ~sees.diagonal() & (sees.sum(axis=0) < n_arms - 1)
-        explored = dominating_set(sees, weak) or list(range(n_arms))
+        weak = np.isinf(graph.own_sd) & (n_observers < n_arms - 1)
+        explored = dominating_set(graph, weak) or list(range(n_arms))
         if gamma is None:
             horizon = known_horizon(problem, "to choose its share of exploration", "pass gamma=")
             if weak.any():
                 gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
             else:
-                gamma = min(math.sqrt(1.0 / (independence_number(sees) * horizon)), 0.5)
+                gamma = min(math.sqrt(1.0 / (independence_number(graph) * horizon)), 0.5)
         self.gamma = gamma
         if eta:
             self.eta = eta

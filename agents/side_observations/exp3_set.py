@@ -48,7 +48,7 @@ class Exp3SET(GraphLossEstimator):
         super().__init__(problem, streams)
         if eta is None:
             horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
-            eta = math.sqrt(2.0 * log(problem.n_arms) / (independence_number(self._sees) * horizon))
+            eta = math.sqrt(2.0 * log(problem.n_arms) / (independence_number(self._graph) * horizon))
         self.eta = eta
 
     def distribution(self, t: int) -> None:

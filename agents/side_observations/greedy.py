@@ -18,14 +18,17 @@ from __future__ import annotations
 from bandits.protocol import IntArray
 from bandits.registry import register_agent
 
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, keeps_version_1
 
 __all__ = ["Greedy"]
 
 
-@register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)")
+@register_agent("greedy", source="folklore; Lattimore and Szepesvari (2020)", version=2)
+@keeps_version_1
 class Greedy(PooledPolicy):
     """Greedy (follow the leader) on pooled side observations; linear regret without full feedback."""
+
+    follows_graph = True
 
     def choose(self, t: int) -> IntArray:
         return self.largest(t, self.mean)

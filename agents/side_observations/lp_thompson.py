@@ -11,10 +11,16 @@ sample of the posteriors ``N(mean, 1 / information)``.
      the two apart, play a.
    - If not, of the arms that have a positive allocation and observe the doubtful arm, play the one whose pulls are
      fewest in proportion to its allocation.
+   - A doubtful arm that does not observe itself may be exactly as good as its rival. So i is played if that observer
+     has already cost more than the standard deviation of the two arms' difference in each round so far. A tie then
+     costs about T^(2/3); with a unique best arm the rule ceases to apply.
 
 Without side information only a observes a: this is Gaussian Thompson sampling. Under full feedback all information is
 free: this is greedy play. In between, exploration fades as the posterior concentrates, without a stopping test. Unlike
 Thompson sampling, the agent explores with the arms that the LP finds cheapest.
+
+The allocation only chooses among observers, so it need not be exact. From 1,000 arms on, the LP is therefore solved
+sparsely, and only when the number of rounds has grown by a quarter. No K x K matrix is made then.
 
 No guarantee is proved. On each of the 18 worked instances its mean regret is within 10 % of the better of LP tracking
 and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times it (a star whose best arm is a leaf, at 1e3),
@@ -30,19 +36,48 @@ References:
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import argmax, kernel, log
+from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
+from bandits.theory.information_lp import WarmSimplex
 
 from ..stochastic import thompson_gaussian
+from ._pooled import is_overpaid, keeps_version_1
 from ._program import ProgramPolicy
+from ._side_information import LARGE, Edges, comes_before
+from ._sparse_program import SparseSolver
 
 __all__ = ["LPThompson"]
+
+
+@inline
+def precision_between(observers: Edges, played: int, seen: int) -> float:
+    """The precision with which one arm observes another; 0 if it does not."""
+    for edge in range(observers.start[seen], observers.start[seen + 1]):
+        if observers.end[edge] == played:
+            return float(observers.precision[edge])
+    return 0.0
+
+
+@inline
+def most_behind(
+    observers: Edges, doubt: int, b: int, allocation: FloatArray, pulls: IntArray, priority: FloatArray, default: int
+) -> int:
+    """The observer of an arm with the fewest pulls in proportion to its allocation; ``default`` if none has one."""
+    observer = default
+    least = np.inf
+    for edge in range(observers.start[doubt], observers.start[doubt + 1]):
+        i = observers.end[edge]
+        if allocation[i, b] > 0.0 and comes_before(pulls[i, b] / allocation[i, b], least, priority, i, observer, b):
+            observer = i
+            least = pulls[i, b] / allocation[i, b]
+    return observer
 
 
 @kernel
@@ -50,17 +85,21 @@ def resolve_doubts(
     lanes: IntArray,
     allocation: FloatArray,
     pulls: IntArray,
-    sees: BoolArray,
+    observers: Edges,
     blind: BoolArray,
     best_observer: IntArray,
-    precision: FloatArray,
+    priority: FloatArray,
     mean: FloatArray,
     width: FloatArray,
     t: int,
+    limited: bool,
     leader: IntArray,
     action: IntArray,
 ) -> None:
-    """Replace the sampled arm in ``action`` by the play that shows the doubtful arm."""
+    """Replace the sampled arm in ``action`` by the play that shows the doubtful arm.
+
+    If ``limited``, the leader takes the place of an observer that `is_overpaid`.
+    """
     needed = 2.0 * log(t) / t
     for s in range(lanes.size):
         b = lanes[s]
@@ -68,24 +107,23 @@ def resolve_doubts(
         doubt = sampled
         if blind[lead] and width[lead, b] > width[sampled, b]:  # a leader that does not see itself may be less known
             doubt = lead
-        if sees[lead, doubt]:
-            shown = precision[lead, doubt]
+        shown = precision_between(observers, lead, doubt)
+        if shown > 0.0:
             gap = mean[lead, b] - mean[doubt, b]
-            dim = shown < 0.02 * precision[best_observer[doubt], doubt] and shown * gap * gap < needed
+            best = precision_between(observers, best_observer[doubt, b], doubt)
+            dim = shown < 0.02 * best and shown * gap * gap < needed
             action[b] = sampled if dim or allocation[sampled, b] > 0.0 else lead
             continue
-        observer = best_observer[doubt]
-        least = np.inf
-        for i in range(pulls.shape[0]):
-            plays = allocation[i, b]
-            if plays > 0.0 and sees[i, doubt]:
-                share = pulls[i, b] / plays
-                if share < least:
-                    observer, least = i, share
+        observer = most_behind(observers, doubt, b, allocation, pulls, priority, best_observer[doubt, b])
         action[b] = observer
+        if limited and blind[doubt]:
+            spread = math.sqrt(width[lead, b] * width[lead, b] + width[sampled, b] * width[sampled, b])
+            if is_overpaid(pulls[observer, b], mean[lead, b] - mean[observer, b], spread, t):
+                action[b] = lead
 
 
-@register_agent("lp_thompson", source="this project")
+@register_agent("lp_thompson", source="this project", version=2)
+@keeps_version_1
 class LPThompson(ProgramPolicy):
     """LP-Thompson: Thompson sampling that explores as the lower-bound linear program allocates."""
 
@@ -94,6 +132,11 @@ class LPThompson(ProgramPolicy):
         self._key = streams.agent.key
         self._normals = np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
+
+    def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
+        if self.n_arms >= LARGE and self._version > 1:
+            return SparseSolver(self.side, self.pulls, gap_floor)
+        return super()._new_solver(gap_floor)
 
     def choose(self, t: int) -> IntArray:
         side = self.side
@@ -104,6 +147,9 @@ class LPThompson(ProgramPolicy):
         lanes = np.flatnonzero(action != leader)
         if lanes.size:
             self.solve(lanes)
-            graph = side.sees, side.blind, side.best_observer, side.precision
-            resolve_doubts(lanes, self.allocation, self.pulls, *graph, self.mean, self.width, t, leader, action)
+            graph = side.observers, side.blind, self._best_observer, self._priority
+            limited = self._version > 1
+            resolve_doubts(
+                lanes, self.allocation, self.pulls, *graph, self.mean, self.width, t, limited, leader, action
+            )
         return action

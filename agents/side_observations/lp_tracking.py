@@ -40,6 +40,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
+from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 
 __all__ = ["LPTracking"]
@@ -62,7 +63,8 @@ def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArr
             certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
 
 
-@register_agent("lp_tracking", source="this project (derived)")
+@register_agent("lp_tracking", source="this project (derived)", version=2)
+@keeps_version_1
 class LPTracking(TrackingPolicy):
     """LP tracking: follows the lower-bound linear program; asymptotically optimal with c >= 3.
 

@@ -8,8 +8,8 @@ s counting the rounds of exploration so far:
   smallest ``pulls[i] / allocation[i]``.
 
 The asymptotic regret is at most the constant of the lower bound times a factor that tends to 1 with epsilon and gamma.
-Here the first rounds observe every arm through its best observer (the arm that observes it with the least noise), where
-[1] plays each arm once. An arm that no arm observes is not explored.
+Here the first rounds observe every arm once, where [1] plays each arm once. An arm that no arm observes is not
+explored.
 
 References:
     [1] Combes, Magureanu and Proutiere, "Minimal Exploration in Structured Stochastic Bandits", NeurIPS 2017, Alg. 1.
@@ -28,7 +28,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from ._pooled import keeps_version_1
 from ._program import ProgramPolicy
+from ._side_information import comes_before
 
 __all__ = ["OSSB"]
 
@@ -40,6 +42,7 @@ def explore(
     epsilon: float,
     pulls: IntArray,
     visible: BoolArray,
+    priority: FloatArray,
     explored: IntArray,
     exploring: IntArray,
     action: IntArray,
@@ -54,12 +57,12 @@ def explore(
         least = math.inf
         for i in range(n_arms):
             wanted = allocation[i, b]
-            if visible[i] and (fewest < 0 or pulls[i, b] < pulls[fewest, b]):
+            if visible[i] and (fewest < 0 or comes_before(pulls[i, b], pulls[fewest, b], priority, i, fewest, b)):
                 fewest = i
             if i != leader and wanted > 0.0:
                 enough &= pulls[i, b] >= target * wanted
                 share = pulls[i, b] / wanted
-                if share < least:
+                if comes_before(share, least, priority, i, behind, b):
                     behind, least = i, share
         exploring[b] = 0 if enough else 1
         if not enough:
@@ -67,7 +70,8 @@ def explore(
             action[b] = fewest if forced else behind
 
 
-@register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1")
+@register_agent("ossb", source="Combes, Magureanu and Proutiere (2017), Alg. 1", version=2)
+@keeps_version_1
 class OSSB(ProgramPolicy):
     """OSSB (optimal sampling for structured bandits): tracks the lower-bound linear program.
 
@@ -102,7 +106,8 @@ class OSSB(ProgramPolicy):
         argmax(self.mean, self._action, self._best)
         target = (1.0 + self.gamma) * log(float(t))
         counts = self.explored, self._exploring
-        explore(self.allocation, target, self.epsilon, self.pulls, self.side.visible, *counts, self._action)
+        arms = self.pulls, self.side.visible, self._priority
+        explore(self.allocation, target, self.epsilon, *arms, *counts, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

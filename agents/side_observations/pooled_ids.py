@@ -8,6 +8,10 @@ The method is that of `agents/stochastic/_information.py`, with the posteriors N
 A suboptimal arm that is informative about the good ones is played as long as its gain outweighs its regret. Without
 side information it is information-directed sampling for Gaussian rewards [1]; the sum over arms is this project's.
 
+The spreads are sums over a grid. For a posterior that is narrower than a cell, such a sum is mostly the error of the
+grid, which a precise edge would magnify. The true spread is at most the variance v, and shrinks like v^2. So it is
+capped at ``v * v / cell^2`` there: an arm that was seen without noise has nothing more to tell.
+
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
 """
@@ -16,25 +20,56 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._information import directed
-from ._pooled import PooledPolicy
+from ..stochastic._information import CELLS, REACH, best_mixture, directed, spread_of, weigh_best
+from ._pooled import PooledPolicy, keeps_version_1
+from ._side_information import warn_of_dense_cost
 
 __all__ = ["PooledIDS"]
 
 
-@register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)")
+@kernel
+def directed_with_cap(
+    means: FloatArray, widths: FloatArray, shapes: FloatArray, precision: FloatArray,
+    uniform: FloatArray, action: IntArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """`directed`, with a cap on the spread of each posterior that is narrower than a cell."""
+    gain = np.empty(means.shape[0])
+    for b in range(action.size):
+        regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
+        low = high = -np.inf
+        for k in range(gain.size):
+            low = max(low, means[k, b] - REACH * widths[k, b])
+            high = max(high, means[k, b] + REACH * widths[k, b])
+            gain[k] = 0.0
+        cell = max((high - low) / CELLS, 1e-12 * (1.0 + abs(high)))
+        for k in range(gain.size):
+            spread = spread_of(k, chance, mean_if_best)
+            if widths[k, b] < cell:
+                narrow = widths[k, b] * widths[k, b] / cell
+                spread = min(spread, narrow * narrow)
+            for i in range(gain.size):
+                gain[i] += precision[i, k] * spread
+        action[b] = best_mixture(regret, gain, uniform[b])
+
+
+@register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)", version=2)
+@keeps_version_1
 class PooledIDS(PooledPolicy):
     """Information-directed sampling (IDS) with side observations."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
+        warn_of_dense_cost(problem.n_arms, "information-directed sampling", shared=2, per_replication=0)
+        self._precision = self.side.precision
         self._normal = np.zeros((2, *self.mean.shape))  # no parameters of Beta posteriors
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
-        directed(self.mean, self.width, self._normal, self.side.precision, self._stream.uniform(t), self._action)
+        direct = directed if self._version == 1 else directed_with_cap
+        direct(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
         return self._action

@@ -25,17 +25,20 @@ from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic import thompson_gaussian
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, keeps_version_1
 
 __all__ = ["PooledThompson"]
 
 
-@register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)")
+@register_agent("pooled_thompson", source="this project; without side information Korda et al. (2013)", version=2)
+@keeps_version_1
 class PooledThompson(PooledPolicy):
     """Thompson sampling with Gaussian posteriors that pool all side observations.
 
     There is no rule for ties: samples are continuous, and equal ones have probability zero.
     """
+
+    follows_graph = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)

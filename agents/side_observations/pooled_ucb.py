@@ -15,7 +15,8 @@ An arm that does not observe itself is played only if it is certainly the best,
 
 and otherwise the agent plays the best observer of that arm or of its strongest rival, whichever is estimated less
 precisely. That rule is this project's own. Observing the arm alone is not enough: its rival would stay uncertain, and
-the regret would grow linearly.
+the regret would grow linearly. Two such arms may be equally good. So once the observer has cost more than r in each
+round so far, the one with the larger mean is played instead, which leaves a regret of about T^(2/3).
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012 (UCB-N: the
@@ -40,7 +41,7 @@ from bandits.registry import register_agent
 from .._policy import Tie
 from ..stochastic import ucb1
 from ..stochastic.kl_ucb import common_budget
-from ._pooled import PooledPolicy
+from ._pooled import PooledPolicy, is_overpaid, keeps_version_1
 
 __all__ = ["PooledUCB"]
 
@@ -52,9 +53,15 @@ def ask_observers(
     width: FloatArray,
     blind: BoolArray,
     best_observer: IntArray,
+    largest_weight: FloatArray,
+    t: int,
+    limited: bool,
     action: IntArray,
 ) -> None:
-    """Replace an uncertain arm without a self-loop by the best observer of it, or of its strongest rival."""
+    """Replace an uncertain arm without a self-loop by the best observer of it, or of its strongest rival.
+
+    ``best_observer`` is (K, B), and the weight of its observations (K,). If ``limited``, `is_overpaid` applies.
+    """
     for b in range(action.size):
         a = action[b]
         rival = -1
@@ -65,10 +72,17 @@ def ask_observers(
                 rival = k
         if 2.0 * mean[a, b] - index[a, b] < index[rival, b]:
             less_known = rival if width[rival, b] > width[a, b] else a
-            action[b] = best_observer[less_known]
+            observer = best_observer[less_known, b]
+            better = rival if mean[rival, b] > mean[a, b] else a
+            plays = 1.0 / (width[less_known, b] * width[less_known, b] * largest_weight[less_known])
+            cost = mean[better, b] - mean[observer, b]
+            radius = index[less_known, b] - mean[less_known, b]
+            give_up = limited and blind[less_known] and is_overpaid(plays, cost, radius, t)
+            action[b] = better if give_up else observer
 
 
-@register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)")
+@register_agent("pooled_ucb", source="this project; for one noise level Caron et al. (2012)", version=2)
+@keeps_version_1
 class PooledUCB(PooledPolicy):
     """Pooled UCB: upper confidence bounds on precision-weighted means of all side observations.
 
@@ -76,12 +90,16 @@ class PooledUCB(PooledPolicy):
         c: Weight of ``log(log(t))``; 0 in practice, 3 in proofs.
     """
 
+    follows_graph = True
+
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
         checks.at_least("c", c, 0, "it adds exploration")
         super().__init__(problem, streams, tie=tie)
         self.c = c
         self._index = empty(self.mean.shape)
         self._ones = np.ones(self.n_arms)
+        self._largest_weight = np.zeros(self.n_arms)
+        np.maximum.at(self._largest_weight, self.side.graph.seen, self._edge_weights)
         self._any_blind = bool(self.side.blind.any())
 
     def index(self, t: int, out: FloatArray) -> None:
@@ -95,8 +113,8 @@ class PooledUCB(PooledPolicy):
         self.index(t, self._index)
         action = self.largest(t, self._index)
         if self._any_blind:
-            side = self.side
-            ask_observers(self._index, self.mean, self.width, side.blind, side.best_observer, action)
+            observers = self.side.blind, self._best_observer, self._largest_weight
+            ask_observers(self._index, self.mean, self.width, *observers, t, self._version > 1, action)
         return action
 
     def _factor(self, t: int) -> float:

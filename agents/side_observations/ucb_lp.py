@@ -103,6 +103,7 @@ class UCBLP(PooledPolicy):
     """
 
     uses_horizon = True
+    reads_revealed = False  # its phases count on every edge
 
     def __init__(
         self,
@@ -119,7 +120,7 @@ class UCBLP(PooledPolicy):
         self.cover_plays = side.covering_plays()
         largest = scale
         if largest is None:
-            largest = float(np.max(side.sigma, where=side.sees, initial=0.0))
+            largest = float(side.graph.sd.max(initial=0.0))
         self._phases = phase_table(horizon, largest, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
         self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))
@@ -127,9 +128,9 @@ class UCBLP(PooledPolicy):
         self.phase = np.zeros(streams.size, dtype=np.int64)
         self.pulls = np.zeros(self.mean.shape, dtype=np.int64)
 
-    def weigh(self) -> FloatArray:
+    def weigh_edges(self) -> FloatArray:
         """Every observation counts 1, so that ``information`` is their number."""
-        return self.side.sees.astype(np.float64)
+        return np.ones(self.side.graph.seen.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         state = self.mean, self.information, self.pulls, self.left, self.phase

@@ -23,39 +23,39 @@ import numpy as np
 
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from ._pooled import keeps_version_1
+from ._side_information import Edges
 from .ucb_n import UCBN
 
 __all__ = ["UCBMaxN"]
 
 
 @kernel
-def best_seen(mean: FloatArray, seen_by: BoolArray, best_observer: IntArray, chosen: IntArray) -> IntArray:
-    """Replace each lane's arm by its out-neighbour of largest mean; seen_by (K, K) has a row for each arm seen."""
-    action = np.empty_like(chosen)
-    best = np.empty(chosen.size)
-    for b in range(chosen.size):
-        a = chosen[b]
-        action[b] = a if seen_by[a, a] else best_observer[a]
-        best[b] = mean[a, b] if seen_by[a, a] else -np.inf
-    for k in range(mean.shape[0]):
-        for b in range(chosen.size):
-            better = seen_by[k, chosen[b]] and mean[k, b] > best[b]
-            best[b] = mean[k, b] if better else best[b]
-            action[b] = k if better else action[b]
-    return action
+def best_seen(mean: FloatArray, shown: Edges, best_observer: IntArray, action: IntArray) -> None:
+    """Replace each lane's arm by its out-neighbour of largest mean; ``mean`` and ``best_observer`` are (K, B)."""
+    for b in range(action.size):
+        chosen = action[b]
+        action[b] = best_observer[chosen, b]
+        best = -np.inf
+        for k in shown.end[shown.start[chosen] : shown.start[chosen + 1]]:
+            if mean[k, b] > best or (k == chosen and mean[k, b] == best):
+                action[b] = k
+                best = mean[k, b]
 
 
-@register_agent("ucb_max_n", source="Caron et al. (2012), UCB-MaxN")
+@register_agent("ucb_max_n", source="Caron et al. (2012), UCB-MaxN", version=2)
+@keeps_version_1
 class UCBMaxN(UCBN):
     """UCB-MaxN: UCB-N that plays the chosen arm's best neighbour; linear regret on asymmetric graphs."""
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._any_blind = False  # its own rule takes the place of the one in pooled_ucb
-        self._seen_by = np.ascontiguousarray(self.side.sees.T)
 
     def choose(self, t: int) -> IntArray:
-        return best_seen(self.mean, self._seen_by, self.side.best_observer, super().choose(t))
+        action = super().choose(t)
+        best_seen(self.mean, self.side.shown, self._best_observer, action)
+        return action

@@ -9,8 +9,7 @@ is O(log T), and the constant a sum over a clique cover of the feedback graph ra
 
 For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian ones, which [1] does not have, it is the largest noise
 level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only one
-level this is `pooled_ucb`. Every arm is observed first through its best observer. An arm that does not observe itself
-is handled as `pooled_ucb` handles it.
+level this is `pooled_ucb`. An arm that does not observe itself is handled as `pooled_ucb` handles it.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -26,12 +25,14 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
+from ._pooled import keeps_version_1
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]
 
 
-@register_agent("ucb_n", source="Caron et al. (2012), UCB-N")
+@register_agent("ucb_n", source="Caron et al. (2012), UCB-N", version=2)
+@keeps_version_1
 class UCBN(PooledUCB):
     """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.
 
@@ -40,22 +41,25 @@ class UCBN(PooledUCB):
             observed; 1 for Bernoulli rewards.
     """
 
+    follows_graph = False  # its scale is the largest noise level of an arm, which the union of the graphs does not show
+
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)
         self.scale = 1.0 if scale is None and _in_unit_interval(problem) else scale
         super().__init__(problem, streams, tie=tie)
 
-    def weigh(self) -> FloatArray:
-        """``scale^-2`` for every observation of an arm, so that weighted means are plain ones: (K, K), 0 where none."""
-        sees, precision = self.side.sees, self.side.precision
+    def weigh_edges(self) -> FloatArray:
+        """``scale^-2`` for every observation of an arm, so that weighted means are plain ones: (E,)."""
+        graph = self.side.graph
         if self.scale is not None:
-            return np.where(sees, self.scale**-2.0, 0.0)
-        least = np.where(sees, precision, np.inf).min(axis=0)  # of each arm's noisiest observer
-        return np.where(sees, least, 0.0)
+            return np.full(graph.seen.size, self.scale**-2.0)
+        least = np.full(self.n_arms, np.inf)  # the precision of each arm's noisiest observer
+        np.minimum.at(least, graph.seen, super().weigh_edges())
+        return least[graph.seen]
 
 
 def _in_unit_interval(problem: Problem) -> bool:
     """Whether side observations are only known to lie in [0, 1], and so have the noise level 1/2."""
-    levels = problem.observation_sd
+    graph = problem.feedback_graph
     bounded = problem.reward_range == (0.0, 1.0) and problem.noise_sd is None
-    return bounded and levels is not None and bool(np.isin(levels, (0.5, np.inf)).all())
+    return bounded and graph is not None and bool((graph.sd == 0.5).all())

@@ -30,6 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from ._pooled import keeps_version_1
 from ._tracking import TrackingPolicy
 
 __all__ = ["WGS"]
@@ -53,7 +54,8 @@ def seen_enough(budget: float, mean: FloatArray, width: FloatArray, leader: IntA
         certain[b] &= least_gap[b] * least_gap[b] >= 2.0 * budget * width_b * width_b
 
 
-@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1")
+@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=2)
+@keeps_version_1
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
 

@@ -31,7 +31,7 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, log
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["directed"]
+__all__ = ["CELLS", "REACH", "best_mixture", "directed", "spread_of", "weigh_best"]
 
 CELLS = 60  # of the values that the largest mean may have
 CELLS_BELOW = 20  # of what lies below, of each arm
@@ -152,6 +152,17 @@ def weigh_best(
     return regret, chance, mean_if_best
 
 
+@inline
+def spread_of(k: int, chance: FloatArray, mean_if_best: FloatArray) -> float:
+    """The variance, over the best arm, of arm k's mean given the best arm. The arrays are those of `weigh_best`."""
+    middle = spread = 0.0
+    for a in range(chance.size):
+        middle += chance[a] * mean_if_best[a, k]
+    for a in range(chance.size):
+        spread += chance[a] * (mean_if_best[a, k] - middle) ** 2
+    return spread
+
+
 @kernel
 def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
     """Draw from the mixture of two arms with the least ratio of squared regret to gain."""
@@ -190,11 +201,7 @@ def directed(
         regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
         gain[:] = 0.0
         for k in range(gain.size):
-            middle, spread = 0.0, 0.0
-            for a in range(gain.size):
-                middle += chance[a] * mean_if_best[a, k]
-            for a in range(gain.size):
-                spread += chance[a] * (mean_if_best[a, k] - middle) ** 2
+            spread = spread_of(k, chance, mean_if_best)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
         action[b] = best_mixture(regret, gain, uniform[b])

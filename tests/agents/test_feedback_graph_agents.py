@@ -13,6 +13,7 @@ from scipy import special
 from bandits import Feedback, Streams, agent, environment, simulate
 from bandits.agents.side_observations._graph_losses import independence_number
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.feedback_graph import FeedbackGraph
 
 MEANS = [0.3, 0.8, 0.6, 0.5, 0.7]
 
@@ -130,5 +131,6 @@ def test_exp3_g_explores_as_the_observability_of_the_graph_asks():
 def test_the_independence_number_is_the_largest_clique_of_the_complement():
     for known in (*(nx.gnp_random_graph(30, p, seed=0) for p in (0.1, 0.3, 0.7)), nx.petersen_graph()):
         largest = nx.max_weight_clique(nx.complement(known), weight=None)[1]
-        assert independence_number(nx.to_numpy_array(known, dtype=bool)) == largest
-    assert independence_number(nx.to_numpy_array(nx.cycle_graph(201), dtype=bool)) == 100
+        assert independence_number(FeedbackGraph.of_matrix(nx.to_numpy_array(known, nonedge=np.inf))) == largest
+    cycle = FeedbackGraph.of_matrix(nx.to_numpy_array(nx.cycle_graph(201), nonedge=np.inf))
+    assert independence_number(cycle) == 100

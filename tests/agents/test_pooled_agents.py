@@ -27,6 +27,7 @@ class Record:
     sigma: np.ndarray
     values: list[list[float]]
     levels: list[list[float]]
+    priority: np.ndarray  # of the arms, for ties
 
     @property
     def n_arms(self) -> int:
@@ -44,16 +45,21 @@ class Record:
         return np.array([np.mean(v) for v in self.values]), scale / np.sqrt([len(v) for v in self.values])
 
     def best_observer(self, arm: int) -> int:
-        return int(np.argmin(self.sigma[:, arm]))
+        return min(range(self.n_arms), key=lambda i: (self.sigma[i, arm], -self.priority[i]))
 
 
-def ucb(record: Record, mean, width, t):
+def ucb(record: Record, mean, width, t, *, precise):
     radius = width * math.sqrt(2 * math.log(t))
     chosen = int(np.argmax(mean + radius))
     if record.sigma[chosen, chosen] == INF:
         rival = max((k for k in range(record.n_arms) if k != chosen), key=lambda k: mean[k] + radius[k])
         if mean[chosen] - radius[chosen] < mean[rival] + radius[rival]:
-            return record.best_observer(rival if width[rival] > width[chosen] else chosen)
+            doubt = rival if width[rival] > width[chosen] else chosen
+            better = rival if mean[rival] > mean[chosen] else chosen
+            observer = record.best_observer(doubt)
+            unit = record.sigma[observer, doubt] if precise else width[doubt] * len(record.values[doubt]) ** 0.5
+            paid = (unit / width[doubt]) ** 2 * (mean[better] - mean[observer])
+            return better if record.sigma[doubt, doubt] == INF and paid > t * radius[doubt] else observer
     return chosen
 
 
@@ -65,8 +71,8 @@ def max_n(record: Record, t):
 
 
 RULES = {
-    "pooled_ucb": lambda record, t: ucb(record, *record.precise(), t),
-    "ucb_n": lambda record, t: ucb(record, *record.plain(), t),
+    "pooled_ucb": lambda record, t: ucb(record, *record.precise(), t, precise=True),
+    "ucb_n": lambda record, t: ucb(record, *record.plain(), t, precise=False),
     "ucb_max_n": max_n,
     "greedy": lambda record, t: int(np.argmax(record.precise()[0])),
 }
@@ -75,16 +81,19 @@ RULES = {
 @pytest.mark.parametrize("instance", ["E3", "E5", "E10", "E11", "E7c"])
 @pytest.mark.parametrize("name", RULES)
 def test_it_plays_what_the_formula_says_of_the_whole_record(name, instance):
-    """Four replications of 120 rounds; while an arm was not seen, the best observer of the lowest such arm is due."""
+    """Four replications of 120 rounds; while an arm was not seen, each play must show such an arm."""
     env = INSTANCES[instance].build(Streams(5, 4))
     player, sigma = agent(name).build(env.problem, Streams(5, 4)), env.problem.observation_sd
-    records = [Record(sigma, [[] for _ in sigma], [[] for _ in sigma]) for _ in range(4)]
+    records = [
+        Record(sigma, [[] for _ in sigma], [[] for _ in sigma], p) for p in Streams(5, 4).ties.uniforms(0, len(sigma)).T
+    ]
     for t in range(1, 121):
         action = player.act(t).copy()
         feedback = env.step(t, action)
         for lane, record in enumerate(records):
             unseen = [k for k, values in enumerate(record.values) if not values]
-            due = record.best_observer(unseen[0]) if unseen else RULES[name](record, t)
+            due = action[lane] if unseen else RULES[name](record, t)
+            assert not unseen or (sigma[due, unseen] < INF).any()
             assert action[lane] == due, f"round {t}"
             for k in np.flatnonzero(sigma[due] < INF):
                 record.values[k].append(feedback.observations[k, lane])
@@ -167,7 +176,7 @@ def test_greedy_under_full_feedback_pays_the_closed_form(gap, reference):
     exact = gap / 2 + gap * stats.norm.cdf(-gap * np.sqrt(n / 2)).sum()
     assert exact == pytest.approx(reference, abs=1e-8)
     regrets = []
-    for means in ([gap, 0.0], [0.0, gap]):  # the first arm played is the best one, and the worst one
+    for means in ([gap, 0.0], [0.0, gap]):
         world = environment("gaussian_side_observations", means=means, graph="full")
         log = simulate(world, agent("greedy"), horizon=200, replications=10_000, checkpoints=1)
         regrets.append(log.to_pandas()["regret"].to_numpy())
@@ -244,6 +253,7 @@ EVERYONE = [
         "lp_thompson",
         "ossb",
         "wgs",
+        "information_index",
     )
 ] + [agent("epsilon_greedy_lp", d=0.1)]
 everyone = pytest.mark.parametrize("player", EVERYONE, ids=lambda spec: spec.name)

@@ -25,7 +25,8 @@ INF = math.inf
 class Record:
     """What one replication has seen, and the rules written the obvious way, each program solved from the start."""
 
-    def __init__(self, sigma: np.ndarray) -> None:
+    def __init__(self, sigma: np.ndarray, priority: np.ndarray) -> None:
+        self.priority = priority  # of the arms, for ties
         self.sigma, self.precision = sigma, sigma**-2.0
         self.n_arms = len(sigma)
         self.pulls = [0] * self.n_arms
@@ -41,7 +42,10 @@ class Record:
         return self.weighted / self.information, self.information
 
     def best_observer(self, j: int) -> int:
-        return int(np.argmax(self.precision[:, j]))
+        return max(range(self.n_arms), key=lambda i: (self.precision[i, j], self.priority[i]))
+
+    def least(self, arms, value) -> int:
+        return min(arms, key=lambda i: (value(i), -self.priority[i]))
 
     def track(self, budget: float, certain: bool, a: float = 0.5, b: float = 0.5) -> int:
         mean, information = self.estimate()
@@ -51,12 +55,12 @@ class Record:
         self.explored += 1
         looks = information / self.precision.max(axis=0)
         if looks.min() < a * self.explored**b / self.n_arms:
-            return self.best_observer(int(np.argmin(looks)))
+            return self.best_observer(self.least(arms, looks.item))
         wanted = lower_bound(mean, self.sigma, kind="graves_lai").allocation * budget
         short = [i for i in arms if i != leader and wanted[i] > 1e-12 * budget and self.pulls[i] < wanted[i]]
         candidates = [leader, *short] if self.precision[leader].any() else short
         if candidates:
-            return min(candidates, key=lambda i: (self.pulls[i], i != leader, i))
+            return self.least(candidates, lambda i: (self.pulls[i], i != leader))
         rival = min((j for j in arms if j != leader), key=lambda j: evidence(mean, information, leader, j))
         return self.best_observer(rival if information[rival] < information[leader] else leader)
 
@@ -83,9 +87,9 @@ class Record:
             return leader
         self.explored += 1
         if information.min() < self.explored**gamma / (2 * self.sigma.min(axis=0).max() ** 2 * self.n_arms):
-            return self.best_observer(int(np.argmin(information)))
+            return self.best_observer(self.least(range(self.n_arms), information.item))
         short = np.flatnonzero(self.pulls < budget * lower_bound(mean, self.sigma).allocation).tolist()
-        return min(short + [leader] * bool(self.precision[leader].any()), key=lambda i: (self.pulls[i], i != leader))
+        return self.least(short + [leader] * bool(self.precision[leader].any()), lambda i: (self.pulls[i], i != leader))
 
     def ossb(self, t: int) -> int:
         mean, _ = self.estimate()
@@ -94,10 +98,14 @@ class Record:
         if all(self.pulls[i] >= wanted[i] * math.log(t) for i in arms if i != leader):
             return leader
         self.explored += 1
-        fewest = min(arms, key=lambda i: self.pulls[i])
+        fewest = self.least(arms, lambda i: self.pulls[i])
         if self.pulls[fewest] <= 0.01 * self.explored:
             return fewest
-        return min((i for i in arms if wanted[i] > 0 and i != leader), key=lambda i: self.pulls[i] / wanted[i])
+        return self.least((i for i in arms if wanted[i] > 0 and i != leader), lambda i: self.pulls[i] / wanted[i])
+
+
+def new_records(sigma: np.ndarray) -> list[Record]:
+    return [Record(sigma, priority) for priority in Streams(5, 4).ties.uniforms(0, len(sigma)).T]
 
 
 def evidence(mean: np.ndarray, information: np.ndarray, i: int, j: int) -> float:
@@ -125,13 +133,14 @@ def test_it_plays_what_the_rule_says_of_the_whole_record(rule, instance, rounds)
     spec, decide = RULES[rule]
     env = INSTANCES[instance].build(Streams(5, 4))
     player, sigma = spec.build(env.problem, Streams(5, 4)), env.problem.observation_sd
-    records = [Record(sigma) for _ in range(4)]
+    records = new_records(sigma)
     for t in range(1, rounds + 1):
         action = player.act(t).copy()
         feedback = env.step(t, action)
         for lane, record in enumerate(records):
             unseen = np.flatnonzero(record.information == 0)
-            due = record.best_observer(unseen[0]) if unseen.size else decide(record, t)
+            due = action[lane] if unseen.size else decide(record, t)
+            assert not unseen.size or record.precision[due, unseen].any()
             assert action[lane] == due, f"round {t}"
             record.absorb(due, feedback.observations[:, lane])
         player.update(t, action, feedback)
@@ -178,7 +187,7 @@ def test_lp_thompson_resolves_the_doubt_that_a_sample_raises(instance):
     env = INSTANCES[instance].build(Streams(5, 4))
     player, sampler = (agent(name).build(env.problem, Streams(5, 4)) for name in ("lp_thompson", "pooled_thompson"))
     sigma = env.problem.observation_sd
-    sees, records, asked = np.isfinite(sigma), [Record(sigma) for _ in range(4)], 0
+    sees, records, asked = np.isfinite(sigma), new_records(sigma), 0
     for t in range(1, 301):
         action, sampled = player.act(t).copy(), sampler.act(t)
         feedback = env.step(t, action)
@@ -195,7 +204,10 @@ def test_lp_thompson_resolves_the_doubt_that_a_sample_raises(instance):
                         due = due if plays[due] > 0 else leader
                     else:
                         observers = [i for i in range(record.n_arms) if plays[i] > 0 and sees[i, doubt]]
-                        due = min(observers, key=lambda i: record.pulls[i] / plays[i])
+                        due = record.least(observers, {i: record.pulls[i] / plays[i] for i in observers}.get)
+                        spread = math.sqrt(1 / information[leader] + 1 / information[sampled[lane]])
+                        if not sees[doubt, doubt] and record.pulls[due] * (mean[leader] - mean[due]) > t * spread:
+                            due = leader
             assert action[lane] == due, f"round {t}"
             record.absorb(due, feedback.observations[:, lane])
         player.update(t, action, feedback)

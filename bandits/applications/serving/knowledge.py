@@ -25,14 +25,14 @@ from ...simulation.state import Leaf, leaves
 
 FORMER_NAMES: dict[str, str] = {}  # of attributes that were renamed, by the new name
 FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
-FORMER_VERSIONS = {"linucb_auto": 1, "lin_ts_auto": 1}  # of the agents in files of 0.3.0, which did not save it
+FORMER_VERSIONS = {"glr_kl_ucb": 2}  # in files up to 0.3.0, which did not save it; all other agents had version 1
 
 
 def saved_agent(facts: Mapping[str, Any]) -> Spec:
     """The agent of a policy's file, with the defaults and, if its class still plays it, the version of that time."""
     name = facts["agent"]["name"]
     declared = {"defaults": FORMER_DEFAULTS.get(name), **facts["agent"]}
-    version = facts.get("agent_version", FORMER_VERSIONS.get(name))
+    version = facts.get("agent_version", FORMER_VERSIONS.get(name, 1))
     if version in former_versions(lookup("agent", name).target):
         declared["version"] = version
     return Spec.from_json("agent", declared)

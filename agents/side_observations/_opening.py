@@ -1,0 +1,93 @@
+"""The opening of agents with pooled estimates: a few plays that observe every arm once.
+
+It is a greedy set cover. Arms that are the only observer of some arm come first, since no opening can do without them.
+After that, the next arm is the one that shows the most of the arms not yet seen. An arm counts in proportion to the
+precision of the edge, relative to that of its best observer. Ties go by a random priority of each replication, so the
+cost of the opening does not depend on how the arms are numbered.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from bandits.numerics.kernels import inline, kernel
+from bandits.protocol import BoolArray, FloatArray, IntArray
+
+from ._side_information import Edges, SideInformation
+
+__all__ = ["greedy_opening", "observe_missed_arms", "opening_by_number"]
+
+_STEPS = 1024.0  # shares are whole numbers up to this, so that their sums do not depend on the order of the arms
+
+
+@inline
+def _mark_seen(arm: int, shown: Edges, shares: Edges, unseen: BoolArray, gain: FloatArray) -> None:
+    """Strike off the arms that ``arm`` shows, and take them out of the gains of their observers."""
+    for j in shown.end[shown.start[arm] : shown.start[arm + 1]]:
+        if unseen[j]:
+            unseen[j] = False
+            for edge in range(shares.start[j], shares.start[j + 1]):
+                gain[shares.end[edge]] -= shares.precision[edge]
+
+
+@kernel
+def _write_opening(
+    shown: Edges, shares: Edges, needed: IntArray, gains: FloatArray, unseen: BoolArray, plays: IntArray
+) -> None:
+    """Write the plays of each replication. All of (B, K): gains are total shares plus priorities, and are used up."""
+    for b in range(plays.shape[0]):
+        gain = gains[b]
+        for n in range(plays.shape[1]):
+            arm = needed[n] if n < needed.size else int(gain.argmax())
+            if n >= needed.size and gain[arm] < 1.0:
+                break
+            plays[b, n] = arm
+            _mark_seen(arm, shown, shares, unseen[b], gain)
+
+
+def greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
+    """Return the arm of each opening round and replication, (n, B); -1 where the opening is over.
+
+    Args:
+        side: The feedback graph.
+        priority: Breaks ties: a number in [0, 1) for each arm and replication, (K, B).
+    """
+    n_arms, size = priority.shape
+    start, observer, precision = side.observers
+    n_observers = np.diff(start)
+    best = np.repeat(np.where(side.visible, side.best_precision, 1.0), n_observers)
+    shares = np.ceil(_STEPS * (precision / best))
+    needed = np.unique(observer[start[:-1][n_observers == 1]])
+    gains = np.ascontiguousarray(np.bincount(observer, shares, n_arms) + 0.5 * priority.T)
+    plays = np.full((size, n_arms), -1)
+    _write_opening(side.shown, Edges(start, observer, shares), needed, gains, np.tile(side.visible, (size, 1)), plays)
+    return np.ascontiguousarray(plays[:, (plays >= 0).any(axis=0)].T)
+
+
+def opening_by_number(side: SideInformation, size: int) -> IntArray:
+    """Return the opening of version 1, (n, B): while some arm was not seen, the best observer of the lowest one."""
+    seen = ~side.visible
+    plays = []
+    while not seen.all():
+        arm = side.best_observer[seen.argmin()]
+        plays.append(arm)
+        seen[side.graph.seen[side.graph.edges_of(arm)]] = True
+    return np.repeat(np.array(plays, dtype=np.int64)[:, None], size, axis=1)
+
+
+@kernel
+def observe_missed_arms(
+    information: FloatArray, visible: BoolArray, best_observer: IntArray, priority: FloatArray, plays: IntArray
+) -> None:
+    """Go on with an opening that has missed arms, because edges failed: play the best observer of a missed arm.
+
+    It writes into those of ``plays`` (B,) that are -1. ``visible`` is (K,), and the others are (K, B).
+    """
+    for b in range(plays.size):
+        if plays[b] >= 0:
+            continue
+        highest = -1.0
+        for j in range(visible.size):
+            if visible[j] and information[j, b] == 0.0 and priority[j, b] > highest:
+                plays[b] = best_observer[j, b]
+                highest = priority[j, b]

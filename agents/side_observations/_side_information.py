@@ -1,0 +1,214 @@
+"""The feedback graph as agents use it: the precision of each edge, the observers of each arm, and dense forms."""
+
+from __future__ import annotations
+
+import warnings
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from bandits.errors import UnsupportedProblem
+from bandits.feedback_graph import MAX_DENSE_ARMS, FeedbackGraph
+from bandits.numerics.kernels import HUGE, inline, kernel
+from bandits.numerics.streams import Streams
+from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.text.wording import file_size
+
+__all__ = [
+    "LARGE",
+    "Edges",
+    "SideInformation",
+    "comes_before",
+    "graph_of",
+    "precision_of",
+    "precisions",
+    "tie_breakers",
+    "warn_of_dense_cost",
+]
+
+LARGE = 1000  # arms from which an agent avoids K x K matrices, or warns of them
+
+
+class Edges(NamedTuple):
+    """Edges in compressed sparse rows, for kernels: those of arm k are ``start[k]:start[k + 1]``.
+
+    Attributes:
+        start: Position of the first edge of each arm, and last the number of edges E, (K + 1,).
+        end: The arm at the other end of each edge, increasing within a row, (E,).
+        precision: Precision of each edge, times the probability that it fires, (E,).
+    """
+
+    start: IntArray
+    end: IntArray
+    precision: FloatArray
+
+    @classmethod
+    def by_observer(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
+        """Return the edges with a row for each arm played, which lists the arms that it observes."""
+        return cls(graph.start, graph.seen, precisions(graph.sd) * graph.probabilities(edge_probability))
+
+    @classmethod
+    def by_observed(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
+        """Return the edges with a row for each arm observed, which lists its observers."""
+        order = np.argsort(graph.seen, kind="stable")
+        start = np.searchsorted(graph.seen[order], np.arange(graph.n_arms + 1))
+        return cls(start, graph.played[order], cls.by_observer(graph, edge_probability).precision[order])
+
+
+def graph_of(problem: Problem) -> FeedbackGraph:
+    """Return the feedback graph of a problem; for plain Gaussian rewards, the one that has only self-loops.
+
+    Raises:
+        UnsupportedProblem: Neither side information nor Gaussian rewards of known noise.
+    """
+    if problem.feedback_graph is not None:
+        return problem.feedback_graph
+    if problem.noise_sd is None:
+        raise UnsupportedProblem(
+            "needs side observations or Gaussian rewards of known noise: "
+            "use the environment gaussian_side_observations or gaussian"
+        )
+    arms = np.arange(problem.n_arms)
+    return FeedbackGraph.of_edges(problem.n_arms, arms, arms, problem.noise_sd)
+
+
+def precisions(sd: FloatArray) -> FloatArray:
+    """Return ``sd^-2`` of finite noise levels, between 1 / HUGE and HUGE."""
+    with np.errstate(divide="ignore", over="ignore", under="ignore"):
+        precision: FloatArray = np.clip(sd**-2.0, 1.0 / HUGE, HUGE)
+    return precision
+
+
+@inline
+def precision_of(sd: float) -> float:
+    """`precisions` of one noise level, for kernels."""
+    return min(max(1.0 / (sd * sd), 1.0 / HUGE), HUGE)
+
+
+def tie_breakers(streams: Streams, n_arms: int) -> FloatArray:
+    """Draw a priority in [0, 1) for each arm and replication, (K, B), to break ties without regard to arm numbers."""
+    return streams.ties.uniforms(0, n_arms)  # no round has the number 0
+
+
+@inline
+def comes_before(value: float, least: float, priority: FloatArray, arm: int, holder: int, b: int) -> bool:
+    """Whether an arm's value beats the least so far, that of ``holder``: it is lower, or equal with higher priority."""
+    return value < least or (value == least < np.inf and priority[arm, b] > priority[holder, b])
+
+
+def warn_of_dense_cost(n_arms: int, purpose: str, shared: int, per_replication: int) -> None:
+    """Warn, before they are made, of so many K x K matrices on a large graph. A graph that is too large is refused."""
+    if not LARGE <= n_arms <= MAX_DENSE_ARMS:
+        return
+    matrix = 8 * n_arms**2
+    memory = file_size(shared * matrix)
+    if per_replication:
+        memory += f", and up to {file_size(per_replication * matrix)} more for each replication"
+    warnings.warn(
+        f"{purpose} needs dense matrices of {n_arms:,} x {n_arms:,} arms: about {memory}. On a large sparse graph, "
+        "use information_index or lp_thompson",
+        stacklevel=2,
+    )
+
+
+@kernel
+def _write_best_observers(observers: Edges, priority: FloatArray, best: IntArray) -> None:
+    for j in range(best.shape[0]):
+        most = 0.0
+        for edge in range(observers.start[j], observers.start[j + 1]):
+            arm = observers.end[edge]
+            precision = observers.precision[edge]
+            if precision < most:
+                continue
+            for b in range(best.shape[1]):
+                if precision > most or priority[arm, b] > priority[best[j, b], b]:
+                    best[j, b] = arm
+            most = precision
+
+
+class SideInformation:
+    """The feedback graph of a problem and what follows from it. Matrices (K, K) are made only if they are read.
+
+    Attributes:
+        graph: The graph, as sparse rows.
+        visible: Arms that some arm sees, bool (K,). The others cannot be estimated.
+        blind: Visible arms that do not see themselves, bool (K,).
+        best_observer: For each arm the one that sees it with the largest precision, the lowest of equals, (K,).
+
+    Raises:
+        UnsupportedProblem: Neither side information nor Gaussian rewards of known noise.
+    """
+
+    def __init__(self, problem: Problem) -> None:
+        self.graph = graph_of(problem)
+        self._shown = Edges.by_observer(self.graph, problem.edge_probability)
+        self._observers = Edges.by_observed(self.graph, problem.edge_probability)
+        self.visible: BoolArray = self.best_precision > 0.0
+        self.blind: BoolArray = self.visible & np.isinf(self.graph.own_sd)
+        self.best_observer = self.best_observers(np.zeros((problem.n_arms, 1)))[:, 0].copy()
+
+    @property
+    def shown(self) -> Edges:
+        """The arms that each arm observes."""
+        return self._shown
+
+    @property
+    def observers(self) -> Edges:
+        """The arms that observe each arm."""
+        return self._observers
+
+    @property
+    def best_precision(self) -> FloatArray:
+        """The precision with which its best observer sees each arm, (K,); 0 if it has none."""
+        best = np.zeros(self.graph.n_arms)
+        np.maximum.at(best, self._shown.end, self._shown.precision)
+        return best
+
+    def best_observers(self, priority: FloatArray) -> IntArray:
+        """Return the best observer of each arm in each replication, of equals that of highest priority: both (K, B)."""
+        best = np.zeros(priority.shape, dtype=np.int64)
+        _write_best_observers(self._observers, priority, best)
+        return best
+
+    def matrix(self, values: FloatArray) -> FloatArray:
+        """Return a value of each edge (E,) as a matrix (K, K), row played and column seen, with 0 for no edge."""
+        matrix = np.zeros(self.sees.shape)
+        matrix[self.sees] = values
+        return matrix
+
+    @cached_property
+    def sigma(self) -> FloatArray:
+        """The noise matrix (K, K), row the arm that is played, column the arm that is seen."""
+        return self.graph.matrix()
+
+    @cached_property
+    def sees(self) -> BoolArray:
+        """The adjacency matrix, bool (K, K)."""
+        return np.isfinite(self.graph.matrix())
+
+    @cached_property
+    def precision(self) -> FloatArray:
+        """``sigma^-2`` times the probability that the edge fires, (K, K); at most 1e150, for no noise at all."""
+        return self.matrix(self._shown.precision)
+
+    def covering_plays(self) -> FloatArray:
+        """Fractional plays ``z >= 0`` of least sum that show every visible arm at least once, shape (K,).
+
+            min sum of z[i]    such that    sum of z[i] over the i that see j >= 1    for every visible j
+
+        The least sum is the fractional domination number of the graph: 1 for a star, the number of cliques for disjoint
+        cliques, n / 3 for a cycle of n arms. The optimum may not be unique; then z is the solver's choice.
+        """
+        from scipy.optimize import linprog
+        from scipy.sparse import csr_array
+
+        n_arms = self.graph.n_arms
+        if not self.visible.any():
+            return np.zeros(n_arms)
+        start, observer, _ = self._observers
+        seen_by = csr_array((np.ones(observer.size), observer, start), shape=(n_arms, n_arms))[self.visible]
+        solution = linprog(np.ones(n_arms), A_ub=-seen_by, b_ub=-np.ones(seen_by.shape[0]))
+        assert solution.success, solution.message  # z = 1 is feasible, and 0 a bound
+        plays: FloatArray = np.round(solution.x, 12)
+        return plays
