@@ -64,7 +64,7 @@ class FromGymnasium(BaseEnvironment):
         use_table: bool = True,
     ) -> None:
         gymnasium = import_of_extra("gymnasium", "gymnasium")
-        self._new_copy = partial(_Copy, gymnasium, id, options or {})
+        self._new_copy = partial(_Copy, id, options or {})
         self._copies = [self._new_copy(seed) for seed in streams.instance.integers(0, 2**40).tolist()]
         first = self._copies[0].env
         self._lowest, self._sizes = _grid(gymnasium.spaces, first.observation_space)
@@ -183,10 +183,10 @@ class FromGymnasium(BaseEnvironment):
 class _Copy:
     """The Gymnasium environment of one replication, with global generators of its own unless Gymnasium ships it."""
 
-    def __init__(self, gymnasium: Any, name: str, options: Mapping[str, Any], seed: int) -> None:
+    def __init__(self, name: str, options: Mapping[str, Any], seed: int) -> None:
         generators = GlobalGenerators(seed)
         with generators:  # a constructor may draw the instance
-            self.env = _make(gymnasium, name, options)
+            self.env = _make(name, options)
         layers = [self.env]
         while layers[-1] is not self.env.unwrapped:
             layers.append(layers[-1].env)
@@ -217,8 +217,9 @@ def _check_id(name: Any) -> None:
         raise ValueError(f"id must not name a module, got {name!r}: import it in your script or plug-in file")
 
 
-def _make(gymnasium: Any, name: str, options: Mapping[str, Any]) -> Any:
+def _make(name: str, options: Mapping[str, Any]) -> Any:
     """One copy, without its time limit and without Gymnasium's checker, which warns for each copy."""
+    gymnasium = import_of_extra("gymnasium", "gymnasium")
     _check_id(name)  # again: a stored default does not pass through `resolve`
     if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
         raise ValueError(f"options cannot set {taken[0]}: leave it out; the time limit is the parameter episode")

@@ -155,11 +155,11 @@ def test_systems_that_meet_the_cap_are_recorded():
     [
         ({"omegas": [2.0]}, "omegas must be numbers in"),
         ({"omegas": []}, "omegas must be numbers in"),
-        ({"points": 0}, "points must lie in"),
+        ({"points": 0}, "points must be a whole number from"),
         ({"dt": 0.0}, "dt must be positive"),
-        ({"offset": -1}, "offset must lie in"),
+        ({"offset": -1}, "offset must be a whole number from"),
         ({"tolerance": 0.0}, "tolerance must lie in"),
-        ({"cap": 0}, "cap must lie in"),
+        ({"cap": 0}, "cap must be a whole number from"),
     ],
 )
 def test_bad_parameters_are_refused_in_one_line(parameters, message):

@@ -167,7 +167,7 @@ def test_a_method_has_its_plan_whatever_the_number_of_steps(steps, last, before)
         ("minnorm_og", {"every": 0}, "every .*least 1"),
         ("minnorm_og", {"samples": 2.5}, "samples .*least 1"),
         ("npo", {"beta": 0}, "beta .*positive and finite"),
-        ("ridge", {"decay": 2.0}, "decay must be a fraction"),
+        ("ridge", {"decay": 2.0}, "decay must lie in .* a fraction"),
     ],
 )
 def test_options_that_make_no_sense_are_refused_before_the_start(method, options, says):
