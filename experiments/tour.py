@@ -36,7 +36,7 @@ def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec
 _add_setting(
     "Side information: a poor arm reveals all 24 arms",
     environment("gaussian_side_observations", means=[0.5, 1.0] + [0.8] * 22, graph="revealing"),
-    recommended=agent("lp_thompson"),
+    recommended=agent("information_index"),
     control=agent("pooled_thompson"),  # uses every observation, but never plays an arm for what it reveals
 )
 _add_setting(
