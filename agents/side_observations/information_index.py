@@ -271,7 +271,7 @@ def _learn(graph: Graph, state: State, action: IntArray, revealed: Revealed, lea
 
 @register_agent("information_index", source="this project")
 class InformationIndex:
-    """Information index: the mean plus the value of an arm's side observations; for large graphs and uncertain noise.
+    """Information index: plays the arm with the largest mean plus value of its side observations.
 
     Args:
         a: Weight of information against reward. More explores more.

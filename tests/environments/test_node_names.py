@@ -114,3 +114,9 @@ def test_a_run_says_which_graph_it_plays_and_its_figure_names_the_arms():
 def test_names_that_do_not_fit_get_one_line(parameters, message):
     with pytest.raises(BadParameter, match=message):
         declared(**parameters).build(Streams(0, 2))
+
+
+def test_the_table_of_plays_names_the_nodes():
+    world = environment("gaussian_side_observations", graph=[["b", "a"]], means={"a": 0.0, "b": 1.0})
+    plays = simulate(world, agent("oracle"), horizon=5, replications=2, extras=["pulls"]).allocation()
+    assert dict(zip(plays["arm_name"], plays["plays"], strict=True)) == {"a": 0, "b": 5}

@@ -181,7 +181,7 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
     Returns:
         Columns cell, environment, agent, arm, t, replications, plays, low, high and bound. ``low`` and ``high`` are
         the 95 % interval. ``bound`` is the number of plays ``c log(t)`` from the lower bound. It is NaN if it is
-        unknown, and for optimal arms, whose plays cost nothing.
+        unknown, and for optimal arms, whose plays cost nothing. A graph with named nodes adds ``arm_name``.
 
     Raises:
         NotLogged: The run did not record pulls.
@@ -205,6 +205,8 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
             "high": plays.high,
             "bound": np.nan if known is None else known * np.log(t),
         }
+        if names := facts.environment_parameters.get("arm_names"):
+            facts_of_arms["arm_name"] = names
         frames.append(pd.DataFrame(_named(facts) | facts_of_arms))
     columns = "cell environment agent arm t replications plays low high bound"
     if not frames:
