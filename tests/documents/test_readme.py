@@ -67,5 +67,5 @@ def test_figures_are_small_and_stand_below_their_commands(page):
 
 
 def test_every_figure_is_shown_on_a_page():
-    pages = "".join(page.read_text() for page in (ROOT / "docs").glob("*.md"))
-    assert [path.name for path in (ROOT / "docs/figures").iterdir() if f"(figures/{path.name})" not in pages] == []
+    pages = "".join(page.read_text() for page in (ROOT / "docs").rglob("*.md"))
+    assert [path.name for path in (ROOT / "docs/figures").iterdir() if f"figures/{path.name})" not in pages] == []
