@@ -7,7 +7,7 @@ READY  := $(VENV)/.ready
 READY_DEV := $(VENV)/.ready-dev
 READY_DOCS := $(VENV)/.ready-docs
 
-.PHONY: help quickstart test lint types unit models chaos pythons reproduce bench peers docs release clean
+.PHONY: help quickstart test lint types unit models gpu chaos pythons reproduce bench peers docs release clean
 
 help:  ## say what there is
 	@grep -E '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 12
@@ -40,6 +40,14 @@ unit: $(READY_DEV)
 models: $(READY_DEV)  ## download pre-trained models (2 GB), and run the docs' examples with them (five minutes)
 	@echo "== pre-trained models =="
 	$(BIN)/python -m pytest -v --durations=0 --durations-min=5 tests/pretrained/test_*.py
+
+gpu: $(READY_DEV)  ## run on a real GPU the tests that `make test` runs on a stand-in for CUDA
+	@if $(BIN)/python -c 'import sys, torch; sys.exit(not torch.cuda.is_available())'; then \
+	  echo "== tests on a GPU =="; \
+	  $(BIN)/python -m pytest -m cuda; \
+	else \
+	  echo "torch sees no GPU, so no test has run: 'make test' runs the same tests on a stand-in for CUDA"; \
+	fi
 
 chaos: $(READY_DEV)  ## break disks, files and processes many times, and count what survives (an hour)
 	CHAOS=long $(BIN)/python -m pytest tests/chaos -q

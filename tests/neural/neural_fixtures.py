@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import socket
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from functools import cache
 
@@ -126,6 +126,36 @@ def own_cache(tmp_path):
     """An empty cache of trained weights, and its folder."""
     with no_models_but_in(tmp_path / "cache") as folder:
         yield folder
+
+
+@pytest.fixture
+def gpu():
+    """The device ``cuda:0``: a real GPU where torch sees one, and else the strict stand-in."""
+    from stand_in_cuda import strict_cuda
+
+    from bandits.neural.cache import forget_models
+
+    with nullcontext() if torch.cuda.is_available() else strict_cuda():
+        yield torch.device("cuda:0")
+        forget_models()
+
+
+@pytest.fixture
+def stand_in():
+    """The state of a stand-in with two GPUs, also beside a real one: for tests that count waits or break CUDA."""
+    from stand_in_cuda import strict_cuda
+
+    from bandits.neural.cache import forget_models
+
+    with strict_cuda(gpus=2) as cuda:
+        yield cuda
+        forget_models()
+
+
+def pytest_itemcollected(item):
+    """Mark the tests that ``make gpu`` runs."""
+    if "gpu" in getattr(item, "fixturenames", ()):
+        item.add_marker(pytest.mark.cuda)
 
 
 @pytest.fixture

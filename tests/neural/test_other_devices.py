@@ -1,14 +1,8 @@
-"""Tensors that are made on the wrong device, found without a GPU.
-
-Torch's device ``meta``, whose tensors have shapes and no numbers, is the *default* device here: whatever was made
-without saying where is found out when it meets a tensor of the CPU.
-"""
+"""Every built-in trial and recipe runs on a GPU: a real one if there is one, and else the stand-in for CUDA."""
 
 from __future__ import annotations
 
 import pytest
-import torch
-from neural_models import restore_plainly
 
 from bandits import trial
 from bandits.experiments.attention import attention_regression
@@ -19,13 +13,13 @@ from bandits.experiments.diffusion.restore_images import RestoreDigits
 from bandits.experiments.peft import meta_lora_digits, meta_lora_linear, meta_lora_shallow
 from bandits.experiments.representations import infonce_images, multitask_digits, multitask_directions
 from bandits.neural.experiment import TrialCell
-from bandits.neural.methods.diffusion.models.networks import EpsMLP
 from bandits.neural.methods.diffusion.models.recipes import RECIPES
 from bandits.neural.methods.unlearning.methods import CLASSIFICATION, REGRESSION
-from bandits.neural.noise import Noise
 from bandits.neural.training.trained import trained
 from bandits.neural.trial_job import TrialJob
 from bandits.registry import entries
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*does not have a deterministic implementation")
 
 DIGITS = {"steps": 2, "training": 0.0004}
 SERIES = {"models": 1, "train_steps": 2, "samples": 3, "steps": 2}
@@ -103,72 +97,40 @@ PIPELINE = {  # where a folder of a pipeline is to be put in
 }
 
 
-# what these call makes tensors wherever it likes
+# these need a pre-trained model
 LIBRARIES = ("edit_photographs", "meta_lora_text", "pretrained_language", "style_photographs", "unlearning_text")
 
 
 @pytest.fixture
-def from_scratch(own_cache, monkeypatch, few_images):
-    """No weights and no models of other tests: they would not be made here.
-
-    Nor a checkpoint, which a busy machine would write: Adam counts its steps on the default device.
-    """
-    monkeypatch.setattr("bandits.neural.training.loop.CHECKPOINT_S", 1e9)
+def from_scratch(own_cache, few_images):
+    """No weights and no models of other tests: they would not be made on the GPU."""
 
 
 def test_every_trial_is_tried_here():
     assert {*TRIALS, *PIPELINE, *LIBRARIES} == {entry.name for entry in entries("trial")}
 
 
+def run_on_gpu(name, parameters):
+    output = TrialJob(TrialCell(trial(name, **parameters), 1, 2, keep=2), "cuda", batch=2).run(0, 2)
+    assert output.facts["device"].startswith("cuda")
+    assert output.rows["value"].null_count == 0
+
+
 @pytest.mark.parametrize("name", PIPELINE)
-def test_trials_of_pipelines_say_where_they_make_their_tensors(name, from_scratch, tmp_path, monkeypatch):
-    from tiny_pipelines import saved
-
-    from bandits.neural.pipelines.stable_diffusion import StableDiffusion
-
-    prompt = StableDiffusion.prompt  # the library makes tokens wherever it likes, and moves them
-
-    def on_cpu(self, text=""):
-        with torch.device("cpu"):
-            return prompt(self, text)
-
-    monkeypatch.setattr(StableDiffusion, "prompt", on_cpu)
-
-    folder = str(saved(tmp_path / "pipeline"))
-    trials = [{**parameters, "model": folder} for parameters in PIPELINE[name]]
-    TrialJob(TrialCell(trial(name, **trials[0]), 1, 1)).run(0, 1)  # now it is loaded, which must know its device
-    try_elsewhere(name, trials)
+def test_trials_of_pipelines_run_on_a_gpu(name, from_scratch, pipeline, gpu):
+    for parameters in PIPELINE[name]:
+        run_on_gpu(name, {**parameters, "model": str(pipeline)})
 
 
 @pytest.mark.parametrize("name", TRIALS)
-def test_trials_say_where_they_make_their_tensors(name, from_scratch):
-    try_elsewhere(name, TRIALS[name])
-
-
-def try_elsewhere(name, trials):
-    """Run trials while tensors of no stated device are made on one that holds no numbers."""
-    for parameters in trials:
-        job = TrialJob(TrialCell(trial(name, **parameters), 1, 2, keep=2), batch=2)
-        with torch.device("meta"):
-            output = job.run(0, 2)
-        assert output.rows["value"].null_count == 0
+def test_trials_run_on_a_gpu(name, from_scratch, gpu):
+    for parameters in TRIALS[name]:
+        run_on_gpu(name, parameters)
 
 
 @pytest.mark.parametrize("name", RECIPES)
-def test_trainings_say_where_they_make_their_tensors(name, from_scratch):
+def test_recipes_train_on_a_gpu(name, from_scratch, gpu):
     changes = {"steps": 3} | ({"codec_steps": 2} if "codec_steps" in RECIPES[name].settings else {})
-    with torch.device("meta"):
-        learnt = trained(name, 0, torch.device("cpu"), **changes)
-    assert all(tensor.device.type == "cpu" for tensor in learnt.model.state_dict().values())
-
-
-def test_a_tensor_that_was_made_anywhere_is_found_out():
-    class Careless(EpsMLP):
-        def eps(self, z, t, cond=None):
-            return super().eps(z, t) + torch.zeros(z.shape[1])
-
-    with torch.device("meta"), pytest.raises(RuntimeError, match="device"):
-        with torch.device("cpu"):
-            model = Careless(4, 8, 1)
-        noise = Noise(0, range(2))
-        restore_plainly(model, noise)
+    learnt = trained(name, 0, gpu, **changes)
+    assert learnt.facts["device"] == "cuda"
+    assert all(tensor.is_cpu and tensor.isfinite().all() for tensor in learnt.model.state_dict().values())

@@ -1,21 +1,17 @@
-"""Samplers do not wait for their device at every step, which would slow a GPU down; tried without one.
+"""Samplers do not synchronise with their device at every step, which would slow a GPU down.
 
-Torch's device ``meta``, whose tensors have shapes and no numbers, stands for a GPU that never replies: whoever asks it
-for a number, or brings it a tensor of the CPU, fails.
+The stand-in for CUDA counts each time that the host asks it for a number, or copies a tensor to it and waits for that.
 """
 
 from __future__ import annotations
 
-import copy
 import weakref
-from dataclasses import replace
 from functools import partial
 from itertools import product
 
 import pytest
 import torch
 from neural_models import restore_plainly
-from torch.utils._python_dispatch import TorchDispatchMode
 
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.diffusion.constrained import constraints as sets
@@ -36,55 +32,60 @@ from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
 
-META, F64 = torch.device("meta"), torch.float64
+GPU = torch.device("cuda:0")
+F64 = torch.float64
 
-# --- a device that never replies ---
+# --- how often the host waits ---
 
 
 @pytest.fixture
-def silent(monkeypatch):
-    """Takes the questions out that are asked once: before the first step, and at the last look."""
-    monkeypatch.setattr(faults, "_true", lambda flag: True)
-    monkeypatch.setattr(guidance, "check_adjoint", lambda *_: None)
-    monkeypatch.setattr(guidance, "check_measurement", lambda *_: None)
+def waits(stand_in, monkeypatch):
+    """For each step of a sampler, the lines at which the host has waited in it, and how often."""
+    by_step = []
+
+    class Counting(faults.Watch):
+        def __init__(self, *args, **kwargs):
+            super().__init__(*args, **kwargs)
+            stand_in.waits.clear()
+
+        def note(self, *args, **kwargs):
+            super().note(*args, **kwargs)
+            by_step.append(stand_in.waits.copy())
+            stand_in.waits.clear()
+
+    monkeypatch.setattr(guidance, "Watch", Counting)
+    return by_step
 
 
-def on_meta(model):
-    return copy.deepcopy(model).to(META).requires_grad_(False)
-
-
-def moved(holder):
-    """An operator or a set of constraints with all its tensors on the device; what needs numbers was made before."""
-    vars(holder).update({name: value.to(META) for name, value in vars(holder).items() if torch.is_tensor(value)})
-    return holder
+def on_gpu(model):
+    return model.to(GPU, F64).requires_grad_(False)
 
 
 OPERATORS = {  # one of each kind, with samples of its own where it has any
-    "box": lambda: Inpainting(box_mask(SHAPE, 4), SHAPE),
+    "box": lambda: Inpainting(box_mask(SHAPE, 4).to(GPU), SHAPE),
     "pool": lambda: AveragePool(2, SHAPE),
-    "blur": lambda: Blur(gaussian_kernel(5, 1.0), SHAPE),
-    "matrix": lambda: Matrix(Noise(1, range(2), dtype=F64).normal(5, 64), SHAPE),
+    "blur": lambda: Blur(gaussian_kernel(5, 1.0).to(GPU), SHAPE),
+    "matrix": lambda: Matrix(Noise(1, range(2), GPU, F64).normal(5, 64), SHAPE),
 }
 
 
 @pytest.mark.parametrize("operator", OPERATORS)
 @pytest.mark.parametrize("method", [*LATENT, *PIXEL])
-def test_methods_neither_wait_for_the_device_nor_bring_it_tensors_of_the_cpu(silent, method, operator):
-    codec, latent = Autoencoder(SHAPE, 4, 8, 1), EpsMLP(4, 8, 1)
+def test_methods_do_not_wait_for_the_device_in_their_steps(waits, method, operator):
     pixel = EpsUNet(1, 8) if operator == "box" else EpsMLP(64, 8, 1)
-    models = {"codec": codec, "latent": latent, "pixel": pixel}
-    models = {name: on_meta(model.double()) for name, model in models.items()}
-    chosen = moved(OPERATORS[operator]())
-    y = torch.empty(2, *chosen.out_shape, dtype=F64, device=META)
+    models = {"codec": Autoencoder(SHAPE, 4, 8, 1), "latent": EpsMLP(4, 8, 1), "pixel": pixel}
+    models = {name: on_gpu(model) for name, model in models.items()}
+    chosen = OPERATORS[operator]()
+    y = torch.zeros(2, *chosen.out_shape, dtype=F64, device=GPU)
     more = {"sigma_y": 0.1} if method == "ddrm" else {}
     if method == "stsl":
         more["inner"] = 2
     elif method not in ("stsl_biased", "ddrm"):
         more["eta_d"] = 0.5
-    noise = Noise(1, range(2), META, F64)
+    noise = Noise(1, range(2), GPU, F64)
     run = restore(method, chosen, y, noise, linear(), steps=2, **models, **more)
-    assert run.x.device == META
-    assert run.x.shape == (2, *SHAPE)
+    assert run.x.device == GPU
+    assert waits == [{}, {}]
 
 
 def members(kind):
@@ -113,72 +114,25 @@ def members(kind):
         *product([cps], ["none", "box", "rows", "ball"]),
     ],
 )
-def test_sets_with_a_formula_are_projected_on_without_waiting(silent, method, kind, monkeypatch):
+def test_sets_with_a_formula_are_projected_on_without_waiting(waits, method, kind):
     """What goes to daqp or to cvxpy, such as most penalties, is solved by the host, which then has to wait."""
-    constraints = Constraints((6, 4), members(kind))
-    constraints.require_feasible()  # on the CPU: asks, and keeps what it learns
-    constraints.penalised(torch.zeros(constraints.batch or 1, 6, 4), 1.0)
-    if constraints.rows.shape[1]:
-        _ = constraints._inverse
-    moved(constraints).device = META
-    vars(constraints).pop("_sides", None)
-    if kind == "ball":
-        constraints._moved_balls = [
-            replace(b, centre=b.centre.to(META), radius=b.radius.to(META)) for b in constraints.balls
-        ]
-    monkeypatch.setattr(constraints, "require_feasible", lambda: None)
-    model = on_meta(EpsMLP(24, 8, 1).double())
-    run = method(model, constraints, Noise(1, range(2), META, F64), linear(), steps=3, eta_d=0.5)
-    assert run.x.device == META
+    constraints = Constraints((6, 4), members(kind), device=GPU)
+    run = method(on_gpu(EpsMLP(24, 8, 1)), constraints, Noise(1, range(2), GPU, F64), linear(), steps=3, eta_d=0.5)
+    assert run.x.device == GPU
+    assert waits[1:] == [{}, {}], "the first step brings the sets to the device"
 
 
-# --- how often the host asks ---
+def test_the_host_asks_now_and_then_whether_all_is_finite(waits):
+    restore_plainly(on_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=40)
+    assert {step: count.total() for step, count in enumerate(waits, 1) if count} == {16: 1, 32: 1}
 
 
-class Asked(TorchDispatchMode):
-    """Counts the operations for which the host must wait for a number."""
-
-    WAITS = ("_local_scalar_dense", "nonzero", "is_nonzero", "item", "masked_select")
-
-    def __init__(self):
-        super().__init__()
-        self.count = 0
-
-    def __torch_dispatch__(self, func, types, args=(), kwargs=None):
-        self.count += func.overloadpacket.__name__ in self.WAITS
-        return func(*args, **(kwargs or {}))
+# --- what is reported when nobody looked for a while ---
 
 
 def look_every(steps, monkeypatch):
     """Let the CPU be looked at as seldom as a GPU."""
     monkeypatch.setattr(guidance, "Watch", lambda total, every: faults.Watch(total, steps))
-
-
-def asked(method, steps, every, monkeypatch):
-    """How often the host asks while a method takes so many steps and looks at every so many of them."""
-    look_every(every, monkeypatch)
-    torch.manual_seed(0)
-    models = {"codec": Autoencoder(SHAPE, 4, 8, 1), "latent": EpsMLP(4, 8, 1), "pixel": EpsMLP(64, 8, 1)}
-    for model in models.values():
-        model.double().requires_grad_(False)
-    operator = Inpainting(box_mask(SHAPE, 4), SHAPE)
-    y = torch.zeros(2, *SHAPE, dtype=F64)
-    more = {"inner": 2} if method == "stsl" else {}
-    with Asked() as counter:
-        restore(method, operator, y, Noise(1, range(2), dtype=F64), linear(), steps=steps, **models, **more)
-    return counter.count
-
-
-@pytest.mark.parametrize("method", [*LATENT, *PIXEL])
-def test_steps_ask_nothing_but_whether_all_is_finite_now_and_then(method, monkeypatch):
-    for steps in (3, 9):
-        asked(method, steps, 3, monkeypatch)  # finds the roots of these alphas, once in a process
-    few, many, eager = (asked(method, *how, monkeypatch) for how in ((3, 3), (9, 3), (9, 1)))
-    assert many - few == 9 // 3 - 1
-    assert eager - many == 9 - 9 // 3
-
-
-# --- what is reported when nobody looked for a while ---
 
 
 class BreaksAt(torch.nn.Module):
