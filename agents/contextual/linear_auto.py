@@ -39,7 +39,7 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 
 from bandits.numerics.arrays import empty, zeros
-from bandits.numerics.kernels import HUGE, inner_products, kernel, log
+from bandits.numerics.kernels import HUGE, inline, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
@@ -100,21 +100,32 @@ def write_radius(
         out[b] = np.sqrt(max(rest, 0.0) / max(count[b], 1.0) * (least + log(count[b] + 1.0) / (n_varying[b] + 1.0)))
 
 
+@inline
+def lacks_rewards(
+    q: float, pulls: FloatArray, arm: int, b: int, count: float, n_varying: float, squares: float, fewest: float,
+    most: float,
+) -> bool:  # fmt: skip  # arguments in rows that belong together
+    """Whether an arm of leverage q counts too few rewards in lane b, or no two rewards have differed."""
+    if len(pulls) > 1:
+        own = 1.25 * (n_varying + 1.0) / max(q, FLAT)
+        own = min(max(own, fewest * pulls[arm, b]), most * pulls[arm, b])
+    else:
+        own = 2.0 * (n_varying + 1.0) / max(q, FLAT)
+    return squares == 0.0 or own * own * len(pulls) < count + 1.0
+
+
 @kernel
 def force(
     drawn: IntArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray, squares: FloatArray,
     fewest: float, most: float, scores: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Let the drawn arm (B,) win if it lacks rewards, or if no two have differed; q (M, B) is its model's leverage."""
+    """Let the drawn arm (B,) win if it `lacks_rewards`; q (M, B) is its model's leverage."""
     for b in range(drawn.size):
-        if len(pulls) > 1:
-            arm = drawn[b]
-            own = 1.25 * (n_varying[b] + 1.0) / max(q[arm, b], FLAT)
-            own = min(max(own, fewest * pulls[arm, b]), most * pulls[arm, b])
-        else:
-            own = 2.0 * (n_varying[b] + 1.0) / max(q[0, b], FLAT)
-        if (squares[b] == 0.0 or own * own * len(pulls) < count[b] + 1.0) and np.isfinite(scores[drawn[b], b]):
-            scores[drawn[b], b] = HUGE
+        arm = drawn[b]
+        leverage = q[arm if len(pulls) > 1 else 0, b]
+        lacks = lacks_rewards(leverage, pulls, arm, b, count[b], n_varying[b], squares[b], fewest, most)
+        if lacks and np.isfinite(scores[arm, b]):
+            scores[arm, b] = HUGE
 
 
 @kernel

@@ -1,0 +1,317 @@
+"""Extremely randomised trees for bandit feedback: M models share the splits, and each has its own value in a leaf.
+
+A row has features z and the reward of one model, that of the played arm. A split is the best of a few random cuts [1],
+by the squared error summed over the models. Values shrink along the path from the root,
+
+    value of a model in a node = (sum of its rewards there + shrinkage * its value in the parent) / (rows + shrinkage),
+
+so a model without rows in a leaf takes the value of the nearest node that has some. Between two fits, rewards move the
+values of the leaves, and the splits stay.
+
+A forest of *rivals* assumes that one arm is right in each context, as in classification: a reward above the mean also
+counts as ``low``, the mean of the other rewards, for all other models.
+
+References:
+    [1] Geurts, Ernst and Wehenkel, "Extremely Randomized Trees", Machine Learning 2006.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bandits.numerics.kernels import inline, kernel, unsigned
+from bandits.numerics.philox import Key, uniform_pair
+from bandits.protocol import FloatArray, IntArray
+
+__all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "low_level"]
+
+TREES = 12
+MOST_NODES = 4096  # of a tree; it grows level by level, so that this limit prunes it evenly
+_MOST_CUTS = 16
+_LEAF = -1  # in place of a feature
+_ROUNDING = 1e-9  # share of a node's sum of squares below which a gain is none
+
+Singles = NDArray[np.float32]
+
+
+class Draws(NamedTuple):
+    """A range of random numbers of one lane: the pairs from ``first`` on in the uniform table of round t."""
+
+    key: Key
+    lane: int
+    t: int
+    first: int
+
+
+@inline
+def explained(total: float, rows: float) -> float:
+    """Return by how much the mean of some rewards lowers their sum of squares."""
+    return total * total / max(rows, 1.0)
+
+
+@inline
+def find_ranges(z: Singles, rows: IntArray, low: Singles, high: Singles, varying: IntArray) -> int:
+    """Write the extremes of each feature over the rows, and list the features that vary; return their number."""
+    for f in range(low.size):
+        low[f] = 1.0
+        high[f] = 0.0
+    for row in rows:
+        for f in range(low.size):
+            value = z[unsigned(row), f]
+            low[f] = value if value < low[f] else low[f]
+            high[f] = value if value > high[f] else high[f]
+    n_varying = 0
+    for f in range(low.size):
+        varying[unsigned(n_varying)] = f
+        n_varying += low[f] < high[f]
+    return n_varying
+
+
+@inline
+def write_gains(
+    z: Singles, model: IntArray, group: IntArray, reward: FloatArray, rows: IntArray, count: FloatArray,
+    total: FloatArray, features: IntArray, cuts: FloatArray, left: FloatArray, gains: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the sum of squares that each of C cuts explains; ``left`` (2, M + 1, C) is scratch."""
+    n_models = total.size
+    for m in range(n_models + 1):
+        for c in range(cuts.size):
+            left[0, m, c] = 0.0
+            left[1, m, c] = 0.0
+    for row in rows:
+        i = unsigned(row)
+        own_group = unsigned(group[i])
+        own_model = unsigned(model[i])
+        own_reward = reward[i]
+        for c in range(cuts.size):
+            is_left = np.float64(z[i, unsigned(features[c])] <= cuts[c])
+            left[0, own_group, c] += is_left
+            left[1, own_model, c] += is_left * own_reward
+    for c in range(cuts.size):
+        gains[c] = 0.0
+    for m in range(n_models):
+        if count[m] == 0.0 and total[m] == 0.0:  # no reward of its own, as for most models in a small node
+            continue
+        for c in range(cuts.size):
+            rows_left = left[0, m, c] + left[0, n_models, c]
+            rows_right = count[m] + count[n_models] - rows_left
+            gains[c] += explained(left[1, m, c], rows_left) + explained(total[m] - left[1, m, c], rows_right)
+
+
+@inline
+def partition(z: Singles, feature: int, cut: float, rows: IntArray) -> int:
+    """Move the rows whose feature is at most the cut to the front; return their number."""
+    n_left = 0
+    for i in range(rows.size):
+        row = rows[i]
+        rows[i] = rows[unsigned(n_left)]
+        rows[unsigned(n_left)] = row
+        n_left += z[unsigned(row), unsigned(feature)] <= cut
+    return n_left
+
+
+@kernel
+def grow(
+    z: Singles, model: IntArray, group: IntArray, reward: FloatArray, prior: float, shrinkage: float, fewest: int,
+    n_cuts: int, draws: Draws, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray,
+    weight: FloatArray, importance: FloatArray,
+) -> int:  # fmt: skip  # arguments in rows that belong together
+    """Grow one tree into the arrays from ``feature`` to ``weight``, as `Forest` has them; return its number of nodes.
+
+    Rewards count from ``low``, so a rival's imputed reward adds nothing to a sum. ``group`` (n,) is the model that a
+    row counts for, or M if it counts for all. ``prior`` is the value of the root's parent. Each split is the best of
+    ``n_cuts``, and adds its gain to the ``importance`` (d,) of its feature, less what noise alone would gain.
+    """
+    n, d = z.shape
+    most_nodes, n_models = value.shape
+    order = np.arange(n)
+    nodes = np.empty((most_nodes, 3), np.int64)  # a node's rows are order[start:stop]; and its parent
+    count = np.empty(n_models + 1)
+    total = np.empty(n_models)
+    low = np.empty(d, np.float32)
+    high = np.empty(d, np.float32)
+    varying = np.empty(d, np.int64)
+    features = np.empty(n_cuts, np.int64)
+    cuts = np.empty(n_cuts)
+    gains = np.empty(n_cuts)
+    left = np.empty((2, n_models + 1, n_cuts))
+    nodes[0, 0] = 0
+    nodes[0, 1] = n
+    n_nodes = 1
+    for node in range(most_nodes):
+        if node == n_nodes:
+            break
+        start = nodes[node, 0]
+        stop = nodes[node, 1]
+        rows = order[start:stop]
+
+        # The values of the node, and the squared error that its means leave.
+        count[n_models] = 0.0
+        for m in range(n_models):
+            count[m] = 0.0
+            total[m] = 0.0
+        squares = 0.0
+        for row in rows:
+            count[group[row]] += 1.0
+            total[model[row]] += reward[row]
+            squares += reward[row] * reward[row]
+        unsplit = 0.0
+        for m in range(n_models):
+            above = value[nodes[node, 2], m] if node else prior
+            weight[node, m] = count[m] + count[n_models] + shrinkage
+            value[node, m] = (total[m] + shrinkage * above) / weight[node, m]
+            unsplit += explained(total[m], count[m] + count[n_models])
+        feature[node] = _LEAF
+        cut[node] = 0.0
+        if rows.size < fewest or squares - unsplit <= _ROUNDING * squares or n_nodes + 2 > most_nodes:
+            continue
+
+        # The best of some random cuts.
+        n_varying = find_ranges(z, rows, low, high, varying)
+        if n_varying == 0:
+            continue
+        for c in range(n_cuts):
+            which, where = uniform_pair(draws.key, draws.lane, draws.t, draws.first + node * n_cuts + c)
+            f = varying[int(which * n_varying)]
+            features[c] = f
+            cuts[c] = low[f] + where * (np.float64(high[f]) - low[f])
+        write_gains(z, model, group, reward, rows, count, total, features, cuts, left, gains)
+        best = 0
+        for c in range(n_cuts):
+            if gains[c] > gains[best] + _ROUNDING * squares:
+                best = c
+        gain = gains[best] - unsplit
+        if gain <= _ROUNDING * squares:
+            continue
+
+        importance[features[best]] += max(gain - 2.0 * (squares - unsplit) / rows.size, 0.0)
+        feature[node] = features[best]
+        cut[node] = cuts[best]
+        link[node] = n_nodes - node
+        middle = start + partition(z, features[best], cuts[best], rows)
+        for first, last in ((start, middle), (middle, stop)):
+            nodes[n_nodes, 0] = first
+            nodes[n_nodes, 1] = last
+            nodes[n_nodes, 2] = node
+            n_nodes += 1
+    return n_nodes
+
+
+@inline
+def leaf_of(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: FloatArray) -> int:
+    """Return the number of the leaf below a node that z falls into."""
+    while feature[unsigned(node)] != _LEAF:
+        at = unsigned(node)
+        node += link[at] + (z[unsigned(feature[at])] > cut[at])
+    return unsigned(link[unsigned(node)])
+
+
+@kernel
+def write_means(
+    roots: IntArray, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray, z: FloatArray,
+    out: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Write the mean value over the trees for V contexts (V, d) and M models: out is (V M,)."""
+    n_models = value.shape[1]
+    for a in range(out.size):
+        out[a] = 0.0
+    for v in range(len(z)):
+        for root in roots:
+            leaf = leaf_of(feature, cut, link, root, z[v])
+            for m in range(n_models):
+                out[unsigned(v * n_models + m)] += value[leaf, m]
+    for a in range(out.size):
+        out[a] /= roots.size
+
+
+@kernel
+def add_to_leaves(
+    roots: IntArray, feature: IntArray, cut: FloatArray, link: IntArray, value: FloatArray, weight: FloatArray,
+    z: FloatArray, model: int, reward: float, beats_rivals: bool, low: float,
+) -> float:  # fmt: skip  # arguments in rows that belong together
+    """Add one reward to the leaves of z (d,); return the mean value that they had."""
+    predicted = 0.0
+    for root in roots:
+        leaf = leaf_of(feature, cut, link, root, z)
+        predicted += value[leaf, model]
+        for m in range(value.shape[1]):
+            if m == model or beats_rivals:
+                target = reward if m == model else low
+                weight[leaf, m] += 1.0
+                value[leaf, m] += (target - value[leaf, m]) / weight[leaf, m]
+    return predicted / roots.size
+
+
+def low_level(reward: FloatArray) -> tuple[float, float]:
+    """Return the mean reward, and the mean of the rewards that do not exceed it."""
+    mean = max(reward.mean(), reward.min())  # the mean of equal numbers can round to less
+    return float(mean), float(reward[reward <= mean].mean())
+
+
+class Forest:
+    """The trees of one lane.
+
+    Args:
+        n_models: M.
+        shrinkage: Weight of a parent's value, in rows.
+        fewest: Fewest rows of a node that is split.
+        rivals: Whether a reward above the mean counts as a low one for all other models.
+
+    Attributes:
+        roots: The first node of each tree.
+        feature, cut: A node sends z to its second child if ``z[feature] > cut``.
+        link: How many nodes further on the first child is, and the second follows it; of a leaf, its number.
+        value, weight: Of each leaf and model, (leaves, M).
+        mean, low: The `low_level` of the last fit.
+    """
+
+    def __init__(self, n_models: int, shrinkage: float, fewest: int, *, rivals: bool) -> None:
+        self._shrinkage = shrinkage
+        self._fewest = fewest
+        self._rivals = rivals
+        self.roots = np.zeros(0, np.int64)
+        self.feature = np.zeros(0, np.int64)
+        self.cut = np.zeros(0)
+        self.link = np.zeros(0, np.int64)
+        self.value = np.zeros((0, n_models))
+        self.weight = np.zeros((0, n_models))
+        self.mean = 0.0
+        self.low = 0.0
+
+    def fit(self, z: FloatArray, model: IntArray, reward: FloatArray, prior: float, draws: Draws) -> FloatArray:
+        """Grow new trees on n rows, whose z (n, d) lies in [0, 1]; return the importances of the features, (d,)."""
+        n, d = z.shape
+        n_models = self.value.shape[1]
+        self.mean, self.low = low_level(reward)
+        group = np.where(self._rivals & (reward > self.mean), n_models, model)
+        rows = z.astype(np.float32), model, group, reward - self.low
+        rule = prior - self.low, self._shrinkage, self._fewest, min(max(d // 2, 4), _MOST_CUTS)
+        room = min(2 * n, MOST_NODES)
+        feature, link = np.empty((2, room), np.int64)
+        cut = np.empty(room)
+        value, weight = np.empty((2, room, n_models))
+        importance = np.zeros(d)
+        trees = []
+        for tree in range(TREES):
+            own = draws._replace(first=draws.first + tree * MOST_NODES * _MOST_CUTS)
+            size = grow(*rows, *rule, own, feature, cut, link, value, weight, importance)
+            leaves = np.flatnonzero(feature[:size] == _LEAF)
+            trees.append((feature[:size].copy(), cut[:size].copy(), link[:size].copy(), value[leaves], weight[leaves]))
+        self.roots = np.cumsum([0, *(len(tree[0]) for tree in trees[:-1])])
+        self.feature, self.cut, self.link, self.value, self.weight = map(np.concatenate, zip(*trees, strict=True))
+        self.link[self.feature == _LEAF] = np.arange(len(self.value))
+        self.value += self.low
+        return importance
+
+    def predict(self, z: FloatArray, out: FloatArray) -> None:
+        """Write the mean reward of every arm, (K,): z is (1, d) for K models, or (K, d) for one."""
+        write_means(self.roots, self.feature, self.cut, self.link, self.value, z, out)
+
+    def learn(self, z: FloatArray, model: int, reward: float) -> float:
+        """Learn one reward at z (d,); return the prediction for it from before."""
+        beats_rivals = self._rivals and reward > self.mean
+        trees = self.roots, self.feature, self.cut, self.link, self.value, self.weight
+        return add_to_leaves(*trees, z, model, reward, beats_rivals, self.low)

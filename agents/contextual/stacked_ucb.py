@@ -1,0 +1,202 @@
+"""Stacked UCB: non-linear contextual bandits without hyperparameters, by optimism over a stack of four regressions.
+
+Four experts predict the mean reward of every arm, and learn from each reward at once:
+
+    linear     the ridge regressions of `linucb_auto`
+    process    a sparse Gaussian process on the ranks of the features, weighted by the forests (`_sparse_process.py`)
+    forest     extremely randomised trees, whose splits the arms share (`_forest.py`)
+    rivals     deeper trees, for which a reward above the mean also counts as a low one of all other arms
+
+Each predicts a reward before it learns it. The stack s is their convex mixture with the least recent squared error [1].
+It is trusted as far as a running likelihood ratio prefers it to the linear expert alone. With e the errors on a reward,
+and mse their recent mean squares,
+
+    L += (e_linear^2 - e_stack^2) / (mse_linear + mse_stack),  within [-4, 20] and from -4
+    w  = sigmoid(L) s + (1 - sigmoid(L)) (1, 0, 0, 0)
+
+The agent plays the arm with the largest
+
+    w' means  +  w_linear * (width of linucb_auto)  +  (1 - w_linear) * (standard deviation of the process) / 2
+
+and has the forced exploration of `linucb_auto`. So it plays nearly as that does until rewards show it to be wrong. No
+step uses BLAS, and the bits are the same on every machine.
+
+Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on design tables and
+synthetic problems.
+
+References:
+    [1] Breiman, "Stacked Regressions", Machine Learning 1996.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar
+
+import numpy as np
+
+from bandits.numerics.arrays import empty, full, zeros
+from bandits.numerics.kernels import HUGE, exp, inner_products, kernel
+from bandits.numerics.streams import Streams
+from bandits.protocol import FloatArray, IntArray, Problem
+from bandits.registry import register_agent
+
+from .._policy import leave_out
+from ._experts import Experts
+from ._forest import MOST_NODES, TREES
+from ._linear import features_of_arms
+from ._packed import take
+from ._sparse_process import LANDMARKS
+from ._stack import mean_squared_error, restack
+from .linear_auto import LinUCBAuto, lacks_rewards
+
+__all__ = ["StackedUCB"]
+
+N_EXPERTS = 4
+LEAST_LOG_ODDS = -4.0  # bounds on L let it change sides soon after the evidence has
+MOST_LOG_ODDS = 20.0
+DEVIATIONS = 0.5  # of the process, in an arm's score
+
+
+@kernel
+def mix(stack: FloatArray, log_odds: FloatArray, means: FloatArray, scores: FloatArray, rest: FloatArray) -> None:
+    """Mix the other experts' means (B, 3, K) into the linear scores (K, B), and write ``1 - w_linear``, (B,)."""
+    for b in range(rest.size):
+        trust = 1.0 / (1.0 + exp(-log_odds[b]))
+        rest[b] = trust * (1.0 - stack[0, b])
+        for a in range(len(scores)):
+            scores[a, b] *= 1.0 - rest[b]
+            for i in range(1, len(stack)):
+                scores[a, b] += trust * stack[i, b] * means[b, i - 1, a]
+
+
+@kernel
+def weigh(
+    predicted: FloatArray, reward: float, scored: FloatArray, products: FloatArray, stack: FloatArray,
+    log_odds: FloatArray, b: int,
+) -> float:  # fmt: skip  # arguments in rows that belong together
+    """Update s and L of lane b from the experts' predictions (4,), which are used up; return the stack's error."""
+    errors = predicted
+    stacked = 0.0
+    for i in range(errors.size):
+        errors[i] -= reward
+        stacked += stack[i, b] * errors[i]
+    scored[b] += 1.0
+    restack(errors, scored[b], products, stack, b)
+    variances = products[0, 0, b] + mean_squared_error(products, stack, b)
+    if variances > 0.0:
+        log_odds[b] += (errors[0] * errors[0] - stacked * stacked) / variances
+        log_odds[b] = min(max(log_odds[b], LEAST_LOG_ODDS), MOST_LOG_ODDS)
+    return stacked
+
+
+@kernel
+def explore(
+    drawn: IntArray, scores: FloatArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray,
+    squares: FloatArray, fewest: float, most: float, action: IntArray, probabilities: FloatArray,
+) -> None:  # fmt: skip  # arguments in rows that belong together
+    """Replace the best arm ``action`` (B,) by the drawn one if that lacks rewards; write the probabilities (K, B)."""
+    n_arms = len(scores)
+    for b in range(action.size):
+        best = action[b]
+        for a in range(n_arms):
+            probabilities[a, b] = 0.0
+        for a in range(n_arms):
+            lacks = lacks_rewards(q[a, b], pulls, a, b, count[b], n_varying[b], squares[b], fewest, most)
+            played = a if lacks and scores[a, b] > -HUGE else best
+            probabilities[played, b] += 1.0
+            if a == drawn[b]:
+                action[b] = played
+        for a in range(n_arms):
+            probabilities[a, b] /= n_arms
+
+
+@register_agent("stacked_ucb", source="this project; after Breiman (1996) and Li et al. (2010)")
+class StackedUCB(LinUCBAuto):
+    """Stacked UCB: non-linear contextual bandits with nothing to tune, in any units of features and rewards.
+
+    An online stack of the model of `linucb_auto`, a sparse Gaussian process and two forests, which stays linear until
+    the rewards say otherwise. The non-linear experts are refitted to the latest 20,000 rewards, so memory and the mean
+    time of a round are bounded. Its rule is this project's own, and has no regret bound.
+
+    Attributes:
+        experts: The non-linear experts of each replication.
+        stack: s, the weights of the linear expert, the process, the forest and the rivals, (4, B).
+        log_odds: L, the evidence that the stack predicts better than the linear expert, (B,).
+        products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
+    """
+
+    former_versions: ClassVar[dict[int, type]] = {}
+    drawn_from = "_probabilities"
+    bulk = ()
+
+    def __init__(self, problem: Problem, streams: Streams) -> None:
+        super().__init__(problem, streams)
+        size = streams.size
+        n_models = len(self.pulls)
+        d = len(self._x)
+        self.experts = [Experts(self.n_arms, n_models, d) for _ in range(size)]
+        self.stack = full((N_EXPERTS, size), 1.0 / N_EXPERTS)
+        self.log_odds = full(size, LEAST_LOG_ODDS)
+        self.products = zeros((N_EXPERTS, N_EXPERTS, size))
+        self.scored = zeros(size)
+        self._means = zeros((size, N_EXPERTS - 1, self.n_arms))
+        self._rest = empty(size)
+        self._probabilities = zeros((self.n_arms, size))
+        self._played = empty((d, 1, size))
+        self._encoded = np.ones((d + 1, 1, size))
+        self._linear = empty((n_models, size))
+
+    @classmethod
+    def state_size(cls, problem: Problem) -> int:
+        """Bytes of a lane's experts once they are full-grown. Lanes take turns, and so gain little from a batch."""
+        context = problem.context
+        if context is None:
+            return 0
+        n_models = 1 if context.per_arm else problem.n_arms
+        d = context.n_features
+        return 8 * n_models * (d * d + LANDMARKS * (LANDMARKS + d) + 2 * TREES * MOST_NODES)
+
+    def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
+        """Write the score of every arm; of an arm that cannot win, without the deviation of the process."""
+        super().score(t, u, out)
+        x = np.ascontiguousarray(self._x.T)
+        fitted = [(b, experts) for b, experts in enumerate(self.experts) if experts.is_fitted]
+        for b, experts in fitted:
+            experts.predict(x[b], self._means[b])
+        mix(self.stack, self.log_odds, self._means, out, self._rest)
+        leave_out(self._problem, t, out)
+        for b, experts in fitted:
+            experts.process.add_deviations(DEVIATIONS * self._rest[b], out[:, b])
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        self._x = features_of_arms(context)
+        self.scales.encode(self._x, self._u)
+        self.score(t, self._u, self._scores)
+        action = self.largest_number(t, self._scores)
+        if len(self.pulls) == 1:  # `score` has widened the leverages
+            self.models.squares(self._u, self._squares)
+        explore(
+            self._stream.integers(t, self.n_arms), self._scores, self._squares, self.pulls, self.scales.count,
+            self.scales.n_varying, self.squares, self.rule.fewest, self.rule.most, action, self._probabilities,
+        )  # fmt: skip  # as in the kernel
+        return action
+
+    def _learn(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
+        take(self._x, action, self._played[:, 0])
+        self.scales.encode(self._played, self._encoded)
+        inner_products(self._encoded, self.models.theta, self._linear)
+        super()._learn(t, action, reward, weight)
+        x = np.ascontiguousarray(self._played.T)
+        models = (action % len(self.pulls)).tolist()
+        rewards = self._reward.tolist()  # less the first one, as the linear expert has them
+        spans = (self.high - self.low).tolist()
+        for b in np.flatnonzero(weight).tolist():
+            experts = self.experts[b]
+            error = 0.0
+            if experts.is_fitted:
+                predicted = np.array([self._linear[models[b], b], *experts.learn(x[b], models[b], rewards[b])])
+                error = weigh(predicted, rewards[b], self.scored, self.products, self.stack, self.log_odds, b)
+            experts.remember(x[b], models[b], rewards[b], abs(error))
+            if experts.is_due(spans[b]):
+                prior = self.prior.centre[0, b] / self.prior.anchor[-1, 0, b]  # without its fading
+                experts.fit(spans[b], prior, self.stack[2:, b], self._stream.key, b)
